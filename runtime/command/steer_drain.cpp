@@ -24,23 +24,45 @@ int undrain(const cluster_config& config, const node_config& node, const termina
   return post(config, node, "/api/undrain", "node", node.name, "receives requests again", to);
 }
 
-/// The other hosts of a node's groups that say themselves that they are draining. The node may not
-/// have heard of it yet.
-std::set<std::string> draining_peers(const cluster_config& config, const node_groups& of) {
-  std::map<std::string, std::future<bool>> answers;
+/// The reports of those other hosts of a node's groups that answer.
+std::vector<node_groups> ask_other_hosts(const cluster_config& config, const node_groups& of) {
+  std::map<std::string, std::future<result<node_groups>>> answers;
   for (const http::group_row& group : of.report.groups)
     for (const http::group_row::place& place : group.places)
       if (!answers.contains(place.node))
         answers[place.node] = std::async(std::launch::async, [&config, &place] {
           const auto peer = node_named(config, place.node);
-          if (!peer) return false;
-          const auto groups = groups_of(config, *peer);
-          return groups && groups->name == place.node && groups->report.draining;
+          return peer ? groups_of(config, *peer) : result<node_groups>{peer.error()};
         });
-  std::set<std::string> draining;
+  std::vector<node_groups> peers;
   for (auto& [name, answer] : answers)
-    if (answer.get()) draining.insert(name);
-  return draining;
+    if (auto got = answer.get(); got && got->name == name) peers.push_back(std::move(*got));
+  return peers;
+}
+
+/// A node reports no `copies` of a keyed group whose actors are all passivated, as they are after a
+/// drain. Its peers still list it as a host.
+std::set<std::string> paths_hosted_by(const node_groups& node,
+                                      const std::vector<node_groups>& peers) {
+  std::set<std::string> paths;
+  for (const http::group_row& group : node.report.groups)
+    if (group.copies > 0) paths.insert(group.path);
+  for (const node_groups& peer : peers)
+    for (const http::group_row& group : peer.report.groups)
+      for (const http::group_row::place& place : group.places)
+        if (place.node == node.name) paths.insert(group.path);
+  return paths;
+}
+
+/// As `only_here`, for the `hosted` groups. The node may not have heard yet that `peers` drain.
+std::string without_other_host(node_groups node, const std::set<std::string>& hosted,
+                               const std::vector<node_groups>& peers) {
+  for (http::group_row& group : node.report.groups)
+    group.copies = hosted.contains(group.path) ? 1 : 0;
+  std::set<std::string> leaving;
+  for (const node_groups& peer : peers)
+    if (peer.report.draining) leaving.insert(peer.name);
+  return only_here(node, leaving);
 }
 
 int undo_drain(const cluster_config& config, const node_config& node, const std::string& paths,
@@ -65,12 +87,12 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
     return exit_usage;
   }
   if (!on) return undrain(config, *node, to);
-  bool needs_peer = false;
+  std::set<std::string> hosted;  // the groups that must keep another host
   if (!last_too) {
     const auto now = await_peer_groups(config, *node);
     if (!now) return failed(to, name, sentence(now.error()) + how_to_start(now.error()));
-    needs_peer = !now->report.draining;
-    if (const std::string paths = only_here(*now); !paths.empty() && needs_peer)
+    if (!now->report.draining) hosted = paths_hosted_by(*now, ask_other_hosts(config, *now));
+    if (const std::string paths = without_other_host(*now, hosted, {}); !paths.empty())
       return failed(to, name,
                     "is the last node that serves " + paths +
                         ": start another node for them first, or confirm with --yes");
@@ -81,11 +103,12 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
   for (const auto until = std::chrono::steady_clock::now() + longest;;) {
     const auto now = groups_of(config, *node);
     if (!now) return failed(to, name, sentence(now.error()));
-    if (needs_peer) {
+    if (!hosted.empty()) {
       // Each of two simultaneous commands drains first and asks then, so one sees the other.
-      const auto leaving = has_asked_peers ? std::set<std::string>{} : draining_peers(config, *now);
+      const auto peers =
+          has_asked_peers ? std::vector<node_groups>{} : ask_other_hosts(config, *now);
       has_asked_peers = true;
-      if (const std::string paths = only_here(*now, leaving); !paths.empty())
+      if (const std::string paths = without_other_host(*now, hosted, peers); !paths.empty())
         return undo_drain(config, *node, paths, to);
     }
     if (now->report.left) break;

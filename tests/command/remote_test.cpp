@@ -63,8 +63,9 @@ class small_node final : public http::node_view {
     return {};
   }
   http::group_report groups() override {
-    http::group_row stock{.path = "/shop/stock", .copies = 1};
-    if (--reports_without_peer < 0) stock.places = {{.node = "beta", .copies = 1, .state = "up"}};
+    http::group_row stock{.path = "/shop/stock", .copies = drained || is_idle ? 0U : 1U};
+    if (--reports_without_peer < 0)
+      stock.places = {{.node = name == "alpha" ? "beta" : "alpha", .copies = 1, .state = "up"}};
     if (drained && loses_peer_in_drain) stock.places.clear();
     return {.draining = drained, .left = drained, .groups = {stock}};
   }
@@ -99,6 +100,7 @@ class small_node final : public http::node_view {
   std::atomic<int> reports_without_peer{0};
   std::atomic<bool> drained{false};
   std::atomic<bool> loses_peer_in_drain{false};
+  std::atomic<bool> is_idle{false};  ///< its keyed group has no active actor
   bool stopped = false;
   http::api api{*this, [](const http::audit_record&) {}};
   http::server server;
@@ -244,6 +246,7 @@ TEST_CASE_FIXTURE(two_nodes, "drain refuses the last node that serves a group") 
 
 TEST_CASE_FIXTURE(two_nodes, "a drain is undone if the group's other node drains meanwhile") {
   SUBCASE("before the node has heard of it") { beta.drained = true; }
+  SUBCASE("of a keyed group without active actors") { beta.drained = alpha.is_idle = true; }
   SUBCASE("which only the node reports") { alpha.loses_peer_in_drain = true; }
   const auto got = tools::coppice({"drain", "alpha", "--config", file});
   CHECK(got.code == 1);
