@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/base/older_errors_private.hpp>
+#include <coppice/runtime/command/steer.hpp>
+#include <coppice/runtime/command/steer_private.hpp>
+
+#include <chrono>
+#include <future>
+#include <map>
+#include <ostream>
+#include <thread>
+
+/// `coppice drain` and `coppice undrain`.
+namespace coppice::command {
+
+namespace {
+
+int undrain(const cluster_config& config, const node_config& node, const terminal& to) {
+  // The API accepts the request during a shutdown too, and peers would route to the node again.
+  if (const auto row = row_of(config, node))
+    for (const std::string& reason : row->reasons)
+      if (row->stopping.value_or(detail::older_errors::says_stopping(reason)))
+        return failed(to, node.name, "is stopping, and cannot be undrained");
+  return post(config, node, "/api/undrain", "node", node.name, "receives requests again", to);
+}
+
+/// The reports of those other hosts of a node's groups that answer.
+std::vector<node_groups> ask_other_hosts(const cluster_config& config, const node_groups& of) {
+  std::map<std::string, std::future<result<node_groups>>> answers;
+  for (const http::group_row& group : of.report.groups)
+    for (const http::group_row::place& place : group.places)
+      if (!answers.contains(place.node))
+        answers[place.node] = std::async(std::launch::async, [&config, &place] {
+          const auto peer = node_named(config, place.node);
+          return peer ? groups_of(config, *peer) : result<node_groups>{peer.error()};
+        });
+  std::vector<node_groups> peers;
+  for (auto& [name, answer] : answers)
+    if (auto got = answer.get(); got && got->name == name) peers.push_back(std::move(*got));
+  return peers;
+}
+
+/// A node reports no `copies` of a keyed group whose actors are all passivated, as they are after a
+/// drain. Its peers still list it as a host.
+std::set<std::string> paths_hosted_by(const node_groups& node,
+                                      const std::vector<node_groups>& peers) {
+  std::set<std::string> paths;
+  for (const http::group_row& group : node.report.groups)
+    if (group.copies > 0) paths.insert(group.path);
+  for (const node_groups& peer : peers)
+    for (const http::group_row& group : peer.report.groups)
+      for (const http::group_row::place& place : group.places)
+        if (place.node == node.name) paths.insert(group.path);
+  return paths;
+}
+
+/// As `only_here`, for the `hosted` groups. The node may not have heard yet that `peers` drain.
+std::string without_other_host(node_groups node, const std::set<std::string>& hosted,
+                               const std::vector<node_groups>& peers) {
+  for (http::group_row& group : node.report.groups)
+    group.copies = hosted.contains(group.path) ? 1 : 0;
+  std::set<std::string> leaving;
+  for (const node_groups& peer : peers)
+    if (peer.report.draining) leaving.insert(peer.name);
+  return only_here(node, leaving);
+}
+
+int undo_drain(const cluster_config& config, const node_config& node, const std::string& paths,
+               const terminal& to) {
+  const bool is_undone = undrain(config, node, to) == 0;
+  return failed(
+      to, node.name,
+      "has become the last node that serves " + paths +
+          (is_undone ? ", so the drain was undone: drain one node at a time, or confirm with --yes"
+                     : ", and is still draining: run `coppice undrain " + node.name + '`'));
+}
+
+}  // namespace
+
+int drain(const cluster_config& config, const std::string& name, bool on, bool last_too,
+          const terminal& to) {
+  constexpr std::chrono::seconds longest{60};
+  constexpr std::chrono::milliseconds look_again{50};
+  const auto node = node_named(config, name);
+  if (!node) {
+    to.err << sentence(node.error()) << '\n';
+    return exit_usage;
+  }
+  if (!on) return undrain(config, *node, to);
+  std::set<std::string> hosted;  // the groups that must keep another host
+  if (!last_too) {
+    const auto now = await_peer_groups(config, *node);
+    if (!now) return failed(to, name, sentence(now.error()) + how_to_start(now.error()));
+    if (!now->report.draining) hosted = paths_hosted_by(*now, ask_other_hosts(config, *now));
+    if (const std::string paths = without_other_host(*now, hosted, {}); !paths.empty())
+      return failed(to, name,
+                    "is the last node that serves " + paths +
+                        ": start another node for them first, or confirm with --yes");
+  }
+  if (const int code = post(config, *node, "/api/drain", "node", name, "is being drained", to))
+    return code;
+  bool has_asked_peers = false;
+  for (const auto until = std::chrono::steady_clock::now() + longest;;) {
+    const auto now = groups_of(config, *node);
+    if (!now) return failed(to, name, sentence(now.error()));
+    if (!hosted.empty()) {
+      // Each of two simultaneous commands drains first and asks then, so one sees the other.
+      const auto peers =
+          has_asked_peers ? std::vector<node_groups>{} : ask_other_hosts(config, *now);
+      has_asked_peers = true;
+      if (const std::string paths = without_other_host(*now, hosted, peers); !paths.empty())
+        return undo_drain(config, *node, paths, to);
+    }
+    if (now->report.left) break;
+    if (std::chrono::steady_clock::now() > until)
+      return failed(to, name,
+                    "TCP connections are still open, or other nodes still wait for its replies "
+                    "after 60 s; it receives no new requests");
+    std::this_thread::sleep_for(look_again);
+  }
+  to.out << name << ": is drained\n";
+  return 0;
+}
+
+}  // namespace coppice::command
