@@ -28,6 +28,8 @@ surveyed_node survey_node(const cluster_config& file, const node_config& node) {
     return surveyed_node{{.name = node.name, .trouble = std::move(why)}};
   };
   const auto text = answer_of(file, node, "/api/members");
+  if (!text && is_other_cluster(text.error()))
+    return {{.name = node.name, .trouble = sentence(text.error()), .is_foreign = true}};
   if (!text) return no_answer(sentence(text.error()));
   auto row = read_members(*text);
   if (!row) return no_answer(sentence(row.error()));
@@ -207,7 +209,7 @@ cluster_survey up_client::survey() const {
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     node_row& row = all.rows[i];
     row.optional = nodes[i].is_optional();
-    row.absent = !must_run(nodes[i]) && !row.trouble.empty() &&
+    row.absent = !must_run(nodes[i]) && !row.trouble.empty() && !row.is_foreign &&
                  !is_seen_as(all.rows, row.name, "up") &&
                  !is_seen_as(all.rows, row.name, "suspect");
     // A server that systemd runs needs no `program` either.

@@ -21,7 +21,7 @@ std::string cut_body(const std::string& from, std::chrono::milliseconds time) {
 result<boost::json::value> tree_at(const cluster_config& config, const node_config& node,
                                    const std::string& path) {
   const auto call = reach(config, node, "/api/tree?path=" + http::encoded(path));
-  const auto got = call ? http::get(*call) : result<http::response>{call.error()};
+  const auto got = call ? call->get() : result<http::response>{call.error()};
   if (!got) return got.error();
   if (got->status == 404) return boost::json::value{};
   if (got->status != 200) return error{errc::failed, refusal_in(*got)};
@@ -56,8 +56,8 @@ std::string injected_fault::text() const {
 result<void> injected_fault::post_to(const std::string& name, const char* path,
                                      const std::string& body) const {
   const auto node = up_.running_entry(name);
-  const auto call = node ? reach(config_, *node, path) : result<http::call>{node.error()};
-  const auto got = call ? http::post(*call, body) : result<http::response>{call.error()};
+  const auto call = node ? reach(config_, *node, path) : result<node_call>{node.error()};
+  const auto got = call ? call->post(body) : result<http::response>{call.error()};
   if (!got) return error{errc::failed, name + ": " + sentence(got.error())};
   if (got->status < 300) return {};
   return error{got->status == 404 ? errc::not_found : errc::failed, name + ": " + refusal_in(*got)};
