@@ -180,9 +180,8 @@ result<void> make_backup(const store_location& source, const std::string& path,
 
 /// Repeats `attempt` while it fails with `running`: `coppice stop` returns before the node exits.
 template <class Attempt>
-auto retry_while_running(const Attempt& attempt,
-                         std::chrono::seconds patience = std::chrono::seconds{10}) {
-  const auto deadline = std::chrono::steady_clock::now() + patience;
+auto retry_while_running(const Attempt& attempt) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{10};
   for (;;) {
     auto done = attempt();
     if (done || done.error().code() != errc::running || std::chrono::steady_clock::now() > deadline)
@@ -232,13 +231,6 @@ class restore_job {
     return require_stopped_nodes(*target_.cluster, target_.config_path);
   }
 
-  /// It is not repeated after the copy, during which the restore's lock keeps all writers out.
-  result<void> check_target(const store::server_options& servers) const {
-    constexpr std::chrono::seconds patience{4};  // short, because each attempt delays the nodes
-    return retry_while_running([&] { return require_unused_store(servers, is_confirmed_); },
-                               patience);
-  }
-
   result<std::string> restore_file() {
     const auto begun = retry_while_running(
         [this] { return store::sqlite_replacement::begin(target_.file, path_); });
@@ -259,7 +251,8 @@ class restore_job {
     servers->warn = [this](const std::string& text) { progress_.warn(text); };
     const auto engine = store_engine(servers->url);
     if (!engine) return engine.error();
-    if (auto unused = check_target(*servers); !unused) return unused;
+    // This is not repeated after the copy, during which the restore's lock keeps all writers out.
+    if (auto unused = require_unused_store(*servers, is_confirmed_); !unused) return unused;
     if ((*engine)->restore_replaces_records)
       if (auto read = read_old_store(**engine, *servers); !read) return read;
     if (!servers->shards.empty()) return restore_shards(*servers);

@@ -5,7 +5,9 @@
 #include <coppice/runtime/node/node_store_private.hpp>
 #include <coppice/runtime/store/shards/engine_servers_private.hpp>
 
+#include <chrono>
 #include <cstddef>
+#include <thread>
 #include <vector>
 
 namespace coppice::command {
@@ -22,6 +24,21 @@ result<store::usage> ask_server_for_users(store::server_options to, const std::s
   return find_users(to);
 }
 
+/// Gives nodes that are stopping a short time, because each check delays those that are not.
+result<store::usage> await_no_users(const store::server_options& target, bool is_confirmed) {
+  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{4};
+  const auto urls = target.shards.empty() ? std::vector{target.url} : target.shards;
+  for (std::set<std::string> seen;; std::this_thread::sleep_for(std::chrono::milliseconds{200})) {
+    auto found = ask_servers_for_users(target, urls);
+    if (!found) return found;
+    // Only a check without any doubt refutes earlier evidence.
+    if (found->certain.empty() && !found->possible.empty()) found->certain = seen;
+    seen = found->certain;
+    const bool passes = seen.empty() && (is_confirmed || found->possible.empty());
+    if (passes || found->may_go_unseen || std::chrono::steady_clock::now() > deadline) return found;
+  }
+}
+
 }  // namespace
 
 result<store::usage> ask_servers_for_users(const store::server_options& common,
@@ -36,6 +53,7 @@ result<store::usage> ask_servers_for_users(const store::server_options& common,
     const std::string where = detail::redacted(urls[i]) + ": ";
     for (const std::string& finding : found->certain) all.certain.insert(where + finding);
     for (const std::string& finding : found->possible) all.possible.insert(where + finding);
+    all.may_go_unseen = all.may_go_unseen || found->may_go_unseen;
   }
   return all;
 }
@@ -58,8 +76,7 @@ result<void> require_unused_store(const store::server_options& target, bool is_c
     if (auto distinct = store::inspect_all(servers, target.shards); !distinct)
       return distinct.error();
   }
-  const auto found = ask_servers_for_users(
-      target, target.shards.empty() ? std::vector{target.url} : target.shards);
+  const auto found = await_no_users(target, is_confirmed);
   if (!found) return found.error();
   const std::string subject = "the store of cluster '" + target.cluster + '\'';
   const std::string advice =

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -21,6 +22,9 @@ from shard_servers import Server, pgbouncer, postgresql_servers, store_table
 OPERATOR_RIGHTS = """
 GRANT SELECT, INSERT, UPDATE, DELETE ON coppice_records TO operator;
 GRANT SELECT, INSERT, UPDATE ON coppice_stores TO operator"""
+WRITE_DURING_CHECK = """
+SELECT 1, pg_advisory_xact_lock_shared(classid::int4, objid::int4) FROM pg_locks
+WHERE locktype = 'advisory' AND objsubid = 2 AND mode = 'ExclusiveLock'"""
 
 
 class Production(Site):
@@ -178,6 +182,17 @@ def earlier_release(build: Path, server: Server) -> None:
         site.start_from_backup()
 
 
+def single_write(build: Path, server: Server) -> None:
+    """A node of 0.6 commits once during the check, and then cannot be seen."""
+    with production(build, server) as site, ThreadPoolExecutor(1) as pool:
+        site.up.stop()
+        refusal = pool.submit(site.refused, site.urls, "--yes")
+        eventually(lambda: require(server.query(site.shards[0], WRITE_DURING_CHECK), "no check"))
+        shows(refusal.result(), "is sending requests")
+        site.start()
+        site.write()
+
+
 def exhausted_pool(build: Path, server: Server) -> None:
     """The check itself keeps the node away from the server."""
     with production(build, server, pooler="default_pool_size = 1") as site:
@@ -215,7 +230,7 @@ def cancelled_move(build: Path, server: Server) -> None:
 
 CASES: list[Callable[[Path, Server], None]] = [
     forgotten_shard, idle_and_busy_nodes, other_stores, lost_home, paused_node, earlier_release,
-    exhausted_pool, stalled_commit, cancelled_move]
+    single_write, exhausted_pool, stalled_commit, cancelled_move]
 
 
 def main() -> int:
