@@ -374,6 +374,24 @@ def copied_cluster() -> None:
             copy.count(0)
             copy.count(0)
         original.count(0)
+        check_other_project_waits(original)
+
+
+def check_other_project_waits(running: Counters) -> None:
+    """Its node must not commit to the members that happen to be at its ports."""
+    other = Counters()
+    other.port = running.port
+    other.replicate()
+    file = other.folder / "cluster.toml"
+    file.write_text(file.read_text().replace('name = "test"', 'name = "other"'))
+    node = other.spawn("run", "node-0")
+    try:
+        eventually(lambda: shows(request(other.admin, "GET", "/health/ready")[1],
+                                 "belongs to another cluster than 'other'"))
+    finally:
+        node.kill()
+        node.wait()
+    shutil.rmtree(other.folder)
 
 
 SCENARIOS = (faults, from_a_file, lost_machines, killed_survivor, later_etcd_releases, differing_members,

@@ -29,6 +29,12 @@ result<void> etcd_session::open() {
     if (options_.has_replicas) {  // the founding member alone would keep the only copy
       const auto joined = post("cluster/member/list", "{}", true);
       if (!joined) return joined.error();
+      for (const auto& member : list_of(*joined, "members"))
+        if (const std::string name{text_of(member, "name")};
+            !name.empty() && !name.starts_with(options_.cluster + '/'))
+          return error{errc::unreachable,
+                       "the store member '" + name + "' belongs to another cluster than '" +
+                           options_.cluster + "'; stop that cluster, or set `port` in [store]"};
       const auto has_started = [](const auto& member) {
         return !text_of(member, "name").empty() && !is_true(member, "isLearner");
       };
