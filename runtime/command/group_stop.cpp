@@ -3,7 +3,8 @@
 
 namespace coppice::command {
 
-std::vector<pid_t> group_stop::next(const process_parents& members, pid_t leader, pid_t node) {
+std::vector<pid_t> group_stop::next(const process_parents& members, pid_t leader, pid_t node,
+                                    const std::set<pid_t>& spared) {
   std::erase_if(signalled_, [&](pid_t id) { return id != leader && !members.contains(id); });
   std::vector<pid_t> due;
   const auto prepend = [&](pid_t id) {
@@ -16,7 +17,7 @@ std::vector<pid_t> group_stop::next(const process_parents& members, pid_t leader
   if (leader != 0) prepend(leader);
   if (leader == 0 && node == 0)
     for (const auto& [id, parent] : members)
-      if (!members.contains(parent)) prepend(id);
+      if (!members.contains(parent) && !spared.contains(id)) prepend(id);
   return due;
 }
 

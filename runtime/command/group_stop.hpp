@@ -20,8 +20,9 @@ using process_parents = std::map<pid_t, pid_t>;
 class group_stop {
  public:
   /// Returns the members to signal now, in order, and each only once. `leader` is the process that
-  /// `up` started; it and `node` are 0 unless they are running.
-  std::vector<pid_t> next(const process_parents& members, pid_t leader, pid_t node);
+  /// `up` started; it and `node` are 0 unless they are running. `spared` helpers wait.
+  std::vector<pid_t> next(const process_parents& members, pid_t leader, pid_t node,
+                          const std::set<pid_t>& spared = {});
 
  private:
   std::set<pid_t> signalled_;

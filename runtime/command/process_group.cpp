@@ -21,6 +21,13 @@ namespace {
 constexpr std::chrono::milliseconds group_poll_interval{100}, steady_group_poll_interval{1'000};
 /// How long helpers may delay the restart of a node that has exited by itself.
 constexpr std::chrono::seconds helper_deadline{2};
+/// How long the reader of a pipe may take for the last output of a node that has stopped.
+constexpr std::chrono::seconds reader_deadline{5};
+
+bool reads_from_pipe(pid_t id) {
+  std::error_code failed;
+  return std::filesystem::is_fifo("/proc/" + std::to_string(id) + "/fd/0", failed);
+}
 
 /// Whether it runs one of the runtime's threads. The main thread has the program's name, and
 /// passes it on to unnamed threads.
@@ -80,7 +87,16 @@ void process_group::own(pid_t group) {
       ::fcntl(end, F_SETFL, O_ASYNC);
 }
 
-process_parents process_group::scan() {
+void process_group::own_nested_groups(const std::vector<detail::listed_process>& all) {
+  for (std::size_t known = 0; known != groups_.size();) {
+    known = groups_.size();
+    for (const detail::listed_process& each : all)
+      if (groups_.contains(::getpgid(each.parent)) && ::getsid(each.id) == ::getsid(each.parent))
+        own(::getpgid(each.id));
+  }
+}
+
+process_parents process_group::scan(time_point now) {
   const std::vector<detail::listed_process> all = detail::list_processes("/proc");
   const auto members = [&] {
     process_parents found;
@@ -91,32 +107,40 @@ process_parents process_group::scan() {
   if (!node_) node_ = find_node_process(members(), all);
   if (node_) {
     last_node_ = node_->number;
+    node_seen_at_ = now;
     own(::getpgid(last_node_));
+  } else if (!node_seen_at_) {
+    own_nested_groups(all);  // the node may yet start in one of them
   }
   return members();
 }
 
-void process_group::terminate_next() {
-  const process_parents members = scan();
-  for (const pid_t id : order_.next(members, leader_, node_ ? node_->number : 0))
+void process_group::terminate_next(time_point now) {
+  const process_parents members = scan(now);
+  std::set<pid_t> readers;
+  if (node_seen_at_ && now - *node_seen_at_ < reader_deadline)
+    for (const auto& [id, parent] : members)
+      if (reads_from_pipe(id)) readers.insert(id);
+  for (const pid_t id : order_.next(members, leader_, node_ ? node_->number : 0, readers))
     ::kill(id, SIGTERM);
 }
 
 void process_group::stop(time_point now) {
   is_stop_requested_ = true;
   poll_at_ = now + group_poll_interval;
-  terminate_next();
+  terminate_next(now);
 }
 
 void process_group::kill(time_point now) {
   if (!killed_at_) killed_at_ = now;
+  if (!node_) scan(now);
   if (leader_ != 0) ::kill(leader_, SIGKILL);
   for (const auto& each : groups_) ::kill(-each.first, SIGKILL);
 }
 
 void process_group::on_reaped(pid_t child, process_end how, time_point now) {
   if (child != leader_ && child != last_node_) return;
-  poll_at_ = now + group_poll_interval;  // lets a `tee` write the last lines
+  poll_at_ = now + group_poll_interval;
   if (node_ && child == node_->number) node_.reset();
   if (child == last_node_) {
     last_node_ = 0;
@@ -137,9 +161,10 @@ std::string process_group::poll(time_point now) {
   const bool is_ending = is_stop_requested_ || leader_ == 0;
   const bool is_steady = !is_ending && now - started_at_ > options_.steady_after;
   poll_at_ = now + (is_steady ? steady_group_poll_interval : group_poll_interval);
+  if (node_) node_seen_at_ = now;
   if (node_ && identify(node_->number) != node_) node_.reset();
-  else if (is_ending) terminate_next();
-  else if (!node_) scan();
+  else if (is_ending) terminate_next(now);
+  else if (!node_) scan(now);
   return leader_ == 0 ? enforce_deadlines(now) : "";
 }
 

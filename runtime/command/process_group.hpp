@@ -5,11 +5,13 @@
 #include <coppice/runtime/command/group_stop.hpp>
 #include <coppice/runtime/command/launcher.hpp>
 #include <coppice/runtime/command/pids.hpp>
+#include <coppice/runtime/node/process_list_private.hpp>
 
 #include <array>
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace coppice::command {
 
@@ -40,9 +42,11 @@ class process_group {
 
  private:
   void own(pid_t group);
+  /// Owns the groups that members have created for their children, except with `setsid`.
+  void own_nested_groups(const std::vector<detail::listed_process>& all);
   /// Lists the members, and looks for the node.
-  process_parents scan();
-  void terminate_next();
+  process_parents scan(time_point now);
+  void terminate_next(time_point now);
   std::string enforce_deadlines(time_point now);
 
   launch_options options_;
@@ -57,6 +61,7 @@ class process_group {
   std::optional<process_end> node_end_;  ///< known only if it has outlived its wrapper
   time_point started_at_, poll_at_, leader_ended_at_{};
   std::optional<time_point> killed_at_;
+  std::optional<time_point> node_seen_at_;  ///< when it was last known to be running
 };
 
 }  // namespace coppice::command

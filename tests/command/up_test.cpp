@@ -180,6 +180,15 @@ TEST_CASE("a program behind a wrapper stops gracefully before its stop is report
   CHECK_MESSAGE(contains(p.output(), "alpha | closing\nalpha | has stopped\n"), p.output());
 }
 
+TEST_CASE("a stop reaches a nested process group before a node has started in it") {
+  auto p = up({script("alpha", "timeout 200 sh -c 'echo child $$ ready; exec sleep 200'; true")});
+  REQUIRE(p.printed("ready"));
+  const pid_t child = number_after(p.output(), "child ");
+  p.signal(SIGTERM);
+  CHECK(p.exit_code() == 0);
+  CHECK_FALSE(identify(child));
+}
+
 TEST_CASE("no process of a node's group survives, even if it ignores SIGTERM") {
   auto p =
       up({script("alpha",

@@ -14,7 +14,7 @@ SCRIPT = f"""#!/bin/sh
 case "$*" in
   *node-0) '{PROGRAM}' "$@" ;;
   *node-1) trap : TERM; '{PROGRAM}' "$@"; echo "cleanup after $?" ;;
-  *node-2) '{PROGRAM}' "$@" --tree | cat ;;
+  *node-2) '{PROGRAM}' "$@" --tree | (cat; sleep 0.5; echo "all is read") ;;
   *node-3) timeout 600 '{PROGRAM}' "$@" ;;
 esac
 """
@@ -48,7 +48,7 @@ def wrapped_nodes() -> None:
             for node in "node-3", "node-2", "node-1":
                 stop(cluster, node)
             # `--tree` prints during a graceful stop.
-            shows(cluster.log(), "cleanup after 0", r"node-2 \|.*local.*running")
+            shows(cluster.log(), "cleanup after 0", "all is read", r"node-2 \|.*local.*running")
         require(not last.exists(), "node-0 has outlived `up`")
 
 
