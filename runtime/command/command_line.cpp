@@ -701,6 +701,9 @@ int command_line::run(int argc, const char* const* argv) {
           word.starts_with("--") && word.find('=') == word.size() - 1) {
         to_.err << "coppice: " << word << ": the value after '=' is missing\n";
         return exit_usage;
+      } else if ((word == "--data" || word == "--config") && i + 1 < argc && !*argv[i + 1]) {
+        to_.err << "coppice: " << word << ": the path is empty; name a file, or omit the option\n";
+        return exit_usage;
       }
     app_.parse(argc, argv);
   } catch (const CLI::CallForHelp&) {

@@ -23,7 +23,7 @@ bool is_bracketed(std::string_view text) {
 
 bool is_ipv6_address(const std::string& text) {
   in6_addr address{};
-  return ::inet_pton(AF_INET6, text.c_str(), &address) == 1;
+  return ::inet_pton(AF_INET6, text.substr(0, text.find('%')).c_str(), &address) == 1;
 }
 
 }  // namespace

@@ -22,6 +22,14 @@ address = "127.0.0.1:7102"
 
 }  // namespace
 
+TEST_CASE("an empty path does not select the default cluster file") {
+  for (const std::string flag : {"--data", "--config"}) {
+    const auto refused = tools::coppice({"store", "restore", "copy.db", flag, ""});
+    CHECK(refused.code == 2);
+    CHECK(contains(refused.err, flag + ": the path is empty"));
+  }
+}
+
 TEST_CASE("an empty value after = neither confirms nor takes the next argument") {
   for (const std::string flag : {"--yes=", "--config="}) {
     const auto refused = tools::coppice({"drain", flag, "alpha"});

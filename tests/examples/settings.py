@@ -76,7 +76,8 @@ def literal_values() -> None:
                   "[0-9]+-[a-z]", "[::3]", "[a,b]", "[[::4],c]", "{}", "YQ=="),
           re.escape("greeting=[x] "),
           re.escape("delays=1;2;3; zones=[::1];[::2];[0-9]+-[a-z];[::3];a;b;[::4];c;{};YQ==;\n"))
-    shows(started("", "--zones", "[a]", "[db:80]", "[[a-z]]"), re.escape("zones=a;db:80;[a-z];\n"))
+    shows(started("", "--zones", "[a]", "[db:80]", "[[a-z]]", "[fe80::1%lo]"),
+          re.escape("zones=a;db:80;[a-z];[fe80::1%lo];\n"))
     for flag in "--verbose=", "--verbose={}", "--no-cache=", "--accept-unreadable=":
         shows(started("", flag, code=2), flag.split("=")[0] + ": '.*' is not true or false")
     shows(started("", "--port=", "--verbose", code=2), "--port: '' is not a whole number")
