@@ -235,7 +235,7 @@ std::uint64_t flush_delay_ms = 0;
 }  // namespace aged
 
 /// Replaces the C library's function, with which SQLite flushes a commit.
-extern "C" int fdatasync(int fildes) {
+extern "C" [[gnu::visibility("default")]] int fdatasync(int fildes) {
   std::this_thread::sleep_for(std::chrono::milliseconds{aged::flush_delay_ms});
   return static_cast<int>(::syscall(SYS_fdatasync, fildes));
 }
