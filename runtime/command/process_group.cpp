@@ -42,12 +42,17 @@ bool has_runtime_thread(const std::filesystem::path& process) {
   return false;
 }
 
+bool has_node_argument(pid_t id) {
+  return detail::read_kernel_file("/proc/" + std::to_string(id) + "/cmdline").find("--node") !=
+         std::string::npos;
+}
+
 /// Wrappers have the node's arguments too, and other Coppice programs have its threads. An isolated
 /// replica has both.
 bool is_node_process(pid_t id) {
   const std::filesystem::path process = "/proc/" + std::to_string(id);
   return has_runtime_thread(process) && detail::read_process(process).name != "coppice-replica" &&
-         detail::read_kernel_file(process / "cmdline").find("--node") != std::string::npos;
+         has_node_argument(id);
 }
 
 /// Searches the members and their descendants, breadth first.
@@ -91,7 +96,8 @@ void process_group::own_nested_groups(const std::vector<detail::listed_process>&
   for (std::size_t known = 0; known != groups_.size();) {
     known = groups_.size();
     for (const detail::listed_process& each : all)
-      if (groups_.contains(::getpgid(each.parent)) && ::getsid(each.id) == ::getsid(each.parent))
+      if (each.parent != last_node_ && groups_.contains(::getpgid(each.parent)) &&
+          (::getsid(each.id) == ::getsid(each.parent) || has_node_argument(each.id)))
         own(::getpgid(each.id));
   }
 }
@@ -109,9 +115,8 @@ process_parents process_group::scan(time_point now) {
     last_node_ = node_->number;
     node_seen_at_ = now;
     own(::getpgid(last_node_));
-  } else if (!node_seen_at_) {
-    own_nested_groups(all);  // the node may yet start in one of them
   }
+  own_nested_groups(all);
   return members();
 }
 
@@ -133,7 +138,7 @@ void process_group::stop(time_point now) {
 
 void process_group::kill(time_point now) {
   if (!killed_at_) killed_at_ = now;
-  if (!node_) scan(now);
+  scan(now);
   if (leader_ != 0) ::kill(leader_, SIGKILL);
   for (const auto& each : groups_) ::kill(-each.first, SIGKILL);
 }
@@ -141,6 +146,7 @@ void process_group::kill(time_point now) {
 void process_group::on_reaped(pid_t child, process_end how, time_point now) {
   if (child != leader_ && child != last_node_) return;
   poll_at_ = now + group_poll_interval;
+  if (node_) node_seen_at_ = now;
   if (node_ && child == node_->number) node_.reset();
   if (child == last_node_) {
     last_node_ = 0;

@@ -42,7 +42,8 @@ class process_group {
 
  private:
   void own(pid_t group);
-  /// Owns the groups that members have created for their children, except with `setsid`.
+  /// Owns the groups that wrappers have created. Another session counts only if it leads to the
+  /// node.
   void own_nested_groups(const std::vector<detail::listed_process>& all);
   /// Lists the members, and looks for the node.
   process_parents scan(time_point now);

@@ -181,7 +181,11 @@ TEST_CASE("a program behind a wrapper stops gracefully before its stop is report
 }
 
 TEST_CASE("a stop reaches a nested process group before a node has started in it") {
-  auto p = up({script("alpha", "timeout 200 sh -c 'echo child $$ ready; exec sleep 200'; true")});
+  std::string wrapper;
+  SUBCASE("in the same session") { wrapper = "timeout 200"; }
+  SUBCASE("in another session") { wrapper = "setsid -w"; }
+  auto p =
+      up({script("alpha", wrapper + " sh -c 'echo child $$ ready; sleep 200; true' --node; true")});
   REQUIRE(p.printed("ready"));
   const pid_t child = number_after(p.output(), "child ");
   p.signal(SIGTERM);
