@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/process_group.hpp>
+#include <coppice/runtime/command/process_group_private.hpp>
 
 #include <coppice/actors/detail/processors.hpp>
 #include <coppice/runtime/node/process_list_private.hpp>

@@ -3,7 +3,7 @@
 #include <coppice/runtime/command/cluster.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/pids.hpp>
-#include <coppice/runtime/command/process_group.hpp>
+#include <coppice/runtime/command/process_group_private.hpp>
 #include <coppice/runtime/command/pulse_private.hpp>
 #include <coppice/runtime/command/up.hpp>
 #include <coppice/runtime/command/up_config.hpp>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The step for `char` keys in docs/upgrading.md. Release 0.5 (e50c3cf9) wrote the golden rows, when
 // this file was compiled against it with -funsigned-char -DWRITE_GOLDEN_ROWS.
-#include "../support/golden_rows.hpp"
+#include "golden_rows.hpp"
 
 #include <coppice/runtime/durable/index.hpp>
 #include <coppice/runtime/durable/table.hpp>
