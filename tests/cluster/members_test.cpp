@@ -22,7 +22,8 @@ TEST_CASE("an opinion's age is told apart from a peer's silence") {
   // Heard every 100 ms, and up for all the time.
   CHECK(eventually([&] { return seen(c[0], 1).since > 1s; }));
   CHECK(seen(c[0], 1).silent_for < seen(c[0], 1).since);
-  CHECK(seen(c[0], 0).since >= seen(c[0], 1).since);
+  const auto of_peer = seen(c[0], 1).since;  // first, because both ages grow
+  CHECK(seen(c[0], 0).since >= of_peer);
 }
 
 TEST_CASE("the longer a peer is silent, the more surprising that is") {
