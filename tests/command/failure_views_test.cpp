@@ -288,10 +288,11 @@ TEST_CASE("all views agree on each kind of failure") {
     CHECK(failures_seen_by_watch(shop) == x.held_against_build);
     CHECK(shop.row().has_problems == x.counts.contains("quarantine"));
     CHECK(shop.counts() == x.counts);
-    const std::string log = shop.final_log();
-    CHECK(mentions(log, x.cause) == x.is_logged);
+    // Another thread resolves a stack, and a stopping node waits only briefly for it.
     if (x.name.starts_with("exception") || x.counts.contains("start"))
-      CHECK(mentions(log, "; stack: "));
+      CHECK(tools::eventually(
+          [&] { return mentions(shop.cluster.folder.text("alpha.log"), "; stack: "); }));
+    CHECK(mentions(shop.final_log(), x.cause) == x.is_logged);
     covered.insert(x.counts.begin(), x.counts.end());
   }
   CHECK(covered.size() == detail::failure_types.size());
