@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/actors/detail/pool.hpp>
+#include <coppice/runtime/base/buffer_budget_private.hpp>
 #include <coppice/runtime/node/periodic_thread_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
@@ -93,6 +94,7 @@ memory_rules::verdict memory_monitor::measure(bool is_otherwise_ready) {
   if (home_.memory != next.pressure) home_.memory = next.pressure;  // workers read its cache line
   has_been_ready_ = next.has_been_ready;
   if (next.usage.limit != usage_.limit) store::limit_page_caches(next.usage.limit / 8);
+  buffer_budget::of(home_)->on_reading(next.usage.limit, next.usage.used);
   if (next.reclaims) {
     home_.reclaimers.run();
     is_trim_due_ = true;  // at the next step, when the actors have ended

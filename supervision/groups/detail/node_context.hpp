@@ -26,6 +26,7 @@ class children;
 
 namespace coppice::detail {
 
+class buffer_budget;
 class channel_registry;
 class clock_monitor;
 class drain_board;
@@ -107,6 +108,7 @@ class node_context final : public core::extension {
   std::shared_ptr<drain_board> drains;
   std::shared_ptr<socket_registry> sockets;
   std::shared_ptr<channel_registry> channels;
+  std::shared_ptr<buffer_budget> buffers;
 };
 
 node_context& create_context(core& home);
