@@ -112,3 +112,4 @@ batch(simulation channel group_client tcp_nodes background actor_model)
 batch(simulation follow remote_room collector)
 
 batch(trace context export stored turn wire actor_tools delegation)
+batch(tcp socket find_frame output lost_connection)

@@ -290,12 +290,14 @@ void cell::give_back() noexcept {
 }
 
 void cell::discard_messages(const node_type& record) noexcept {
-  remove_messages([&record](node* x, const arrival_node*, std::uint32_t) {
-    // Other envelopes of the same event have another function.
-    if (x->type->destroy != record.destroy) return false;
+  // Other envelopes of the same event have another function.
+  const auto matches = [&record](const node& x) { return x.type->destroy == record.destroy; };
+  remove_messages([&matches](node* x, const arrival_node*, std::uint32_t) {
+    if (!matches(*x)) return false;
     destroy(x);
     return true;
   });
+  if (extras_ && extras_->postponed) extras_->postponed->remove_if(matches, destroy);
 }
 
 void cell::refuse_cycles() noexcept {

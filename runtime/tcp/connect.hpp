@@ -10,12 +10,15 @@
 #include <string>
 
 /// Outgoing TCP connections. When the connection is lost, the actor fails, and its supervisor's
-/// backoff reconnects.
+/// backoff reconnects. Do not await the connection in the `started` of a static child, because an
+/// unavailable server would delay the node's start. See docs/concepts/tcp.md.
 ///
-///     coppice::task<> started() {
-///       auto connecting = tcp::connect(*this, {.address = "quotes:9000", .delimiter = "\n"});
-///       auto connected = co_await connecting;
-///       socket_ = connected.value();
+///     void started() {
+///       coppice::postpone<report>(*this, true);
+///       tcp::connect(*this, options_).then([this](const coppice::result<tcp::socket>& connected) {
+///         socket_ = connected.value();
+///         coppice::postpone<report>(*this, false);
+///       });
 ///     }
 namespace coppice::tcp {
 
@@ -36,6 +39,7 @@ struct connect_options {
   std::string tls_certificate{}, tls_key{};
   /// The authorities to trust instead of the system's.
   std::string tls_ca{};
+  frame_finder find_frame{};
 };
 
 class connect_attempt;

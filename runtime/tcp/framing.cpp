@@ -37,6 +37,10 @@ frame_decoder::outcome frame_decoder::next(const framing& rules, std::string& pa
   if (rules.length_bytes > 0) {
     for (const char byte : all.substr(0, rules.length_bytes))
       length = length << 8 | static_cast<unsigned char>(byte);
+  } else if (rules.finder) {
+    if (found_ == 0 && searched_ < all.size()) return outcome::needs_search;
+    if (found_ == 0 && all.size() <= rules.max_frame_bytes) return outcome::incomplete;
+    length = found_ > 0 ? found_ : all.size();
   } else if (rules.delimiter.empty()) {
     length = std::min(all.size(), rules.max_frame_bytes);
   } else {
@@ -48,8 +52,15 @@ frame_decoder::outcome frame_decoder::next(const framing& rules, std::string& pa
   if (all.size() < whole) return outcome::incomplete;
   payload = all.substr(rules.length_bytes, length);
   bytes_.consume(whole);
-  searched_ = 0;
+  searched_ = found_ = 0;
   return outcome::complete;
+}
+
+void frame_decoder::on_searched(byte_queue bytes, std::size_t length) noexcept {
+  bytes_ = std::move(bytes);
+  searched_ = bytes_.size();
+  found_ = length;
+  lent_ = 0;
 }
 
 }  // namespace coppice::tcp

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/tcp/socket.hpp>
+
 #include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 
 /// How a byte stream is divided into frames. Pure.
 namespace coppice::tcp {
@@ -13,6 +16,7 @@ struct framing {
   std::uint32_t length_bytes = 0;
   std::string delimiter{};
   std::size_t max_frame_bytes = 0;  ///< of incoming payloads
+  frame_finder finder{};  ///< never called by the decoder; see `frame_decoder::lend`
 
   /// Why a reader would not get `payload` back as one frame. Null: it would.
   const char* refusal_of(std::string_view payload) const;
@@ -26,6 +30,7 @@ class byte_queue {
   std::string_view view() const noexcept { return std::string_view{bytes_}.substr(consumed_); }
   std::size_t size() const noexcept { return bytes_.size() - consumed_; }
   bool empty() const noexcept { return size() == 0; }
+  std::size_t allocated() const noexcept { return bytes_.capacity(); }
   /// Only for appending.
   std::string& back() noexcept { return bytes_; }
   void consume(std::size_t count);
@@ -37,7 +42,7 @@ class byte_queue {
 
 class frame_decoder {
  public:
-  enum class outcome : std::uint8_t { complete, incomplete, too_large };
+  enum class outcome : std::uint8_t { complete, incomplete, too_large, needs_search };
 
   /// Append arriving bytes to it.
   std::string& input() noexcept { return bytes_.back(); }
@@ -45,14 +50,24 @@ class frame_decoder {
   /// that is known, so its bytes need not be buffered.
   outcome next(const framing& rules, std::string& payload);
   std::size_t buffered() const noexcept { return bytes_.size(); }
+  std::size_t allocated() const noexcept { return bytes_.allocated() + lent_; }
+  /// After `needs_search`: the bytes for the framing's `finder`. No input may arrive and `next`
+  /// must not be called until `on_searched` returns them with the finder's result.
+  byte_queue lend() noexcept {
+    lent_ = bytes_.allocated();
+    return std::exchange(bytes_, {});
+  }
+  void on_searched(byte_queue bytes, std::size_t length) noexcept;
   void clear() {
     bytes_.consume(buffered());
-    searched_ = 0;
+    searched_ = found_ = lent_ = 0;
   }
 
  private:
   byte_queue bytes_;
-  std::size_t searched_ = 0;  ///< no delimiter begins in this many bytes
+  std::size_t searched_ = 0;  ///< no delimiter begins in this many bytes, or the finder saw them
+  std::size_t found_ = 0;  ///< the finder's result for the next frame
+  std::size_t lent_ = 0;
 };
 
 }  // namespace coppice::tcp

@@ -37,7 +37,8 @@ struct listener_options {
   std::size_t max_frame_bytes = std::size_t{1} << 20;
   /// More unsent bytes close the connection, and half as many pause its input. 1 byte to 4 GiB.
   std::size_t max_unsent_bytes = std::size_t{4} << 20;
-  /// Closes a connection whose actor has waited this long for a frame. Up to 30 days; 0: never.
+  /// Closes a connection whose actor has waited this long for a frame, or whose unsent bytes have
+  /// made no progress for as long. Up to 30 days; 0: never.
   std::chrono::milliseconds idle_timeout{300'000};
   /// How long a closing socket tries to send what was written. Up to 24 h.
   std::chrono::milliseconds flush_timeout{5'000};
@@ -55,6 +56,9 @@ struct listener_options {
   /// If set, each client needs a certificate from one of these authorities that is not in the
   /// revocation list. Changes also apply to open connections.
   std::string tls_ca{}, tls_crl{};
+  /// Instead of `length_bytes` or `delimiter`. The actor gets whole frames, and `write` adds
+  /// nothing.
+  frame_finder find_frame{};
 };
 
 /// Starts a connection's actor, after the TLS handshake if there is one. The child is always

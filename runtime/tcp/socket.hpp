@@ -2,9 +2,12 @@
 #pragma once
 
 #include <coppice/actors/actor.hpp>
+#include <coppice/supervision/calls.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -23,22 +26,34 @@ enum class close_reason : std::uint8_t {
   incomplete_frame,  ///< the peer has closed in the middle of a frame
   broken,  ///< a reset, or another network or TLS error
   frame_too_large,
-  slow_peer,  ///< `max_unsent_bytes` was exceeded
+  slow_peer,  ///< `max_unsent_bytes` was exceeded, or nothing was read for `idle_timeout`
   idle,
-  buffer_limit,  ///< the listener's `max_buffered_bytes` was exceeded
+  buffer_limit,  ///< the listener's `max_buffered_bytes` or the node's memory was exhausted
   drained,
   revoked,  ///< the peer's certificate is no longer accepted
   quarantined,  ///< the quarantine has refused a frame
   mailbox_full,  ///< the actor's mailbox has dropped a frame
-  // With these reasons, the connection has had no actor:
+  // With these four reasons, the connection has had no actor:
   handshake_failed,
   connection_limit,
   low_memory,
-  start_failed
+  start_failed,
+
+  invalid_frame  ///< `find_frame` has rejected the input
 };
 
 /// The enumerator's name, which logs and metrics use too.
 std::string_view name(close_reason why) noexcept;
+
+/// Gets the bytes that have arrived, from the start of a frame. Returns the frame's whole length,
+/// which may exceed them; or 0 to be called again with more; or an error to close the connection.
+/// Each connection has its own copy, which runs on its actor's thread.
+using frame_finder = std::function<result<std::size_t>(std::string_view bytes)>;
+
+/// The request behind `socket::room`.
+struct room_request {
+  using reply = done;
+};
 
 class socket_core;
 
@@ -53,8 +68,18 @@ class socket {
   /// socket is closed, the peer has fallen too far behind, or the bytes are too long for the length
   /// field or contain the delimiter. True does not mean that the peer has received them.
   bool write(std::string_view bytes) const;
-  /// Closes the socket once its writes are flushed. The actor of an accepted socket stops.
+  /// Closes the socket once its writes are flushed. The actor of an accepted socket stops. No
+  /// further event of this socket is delivered.
   void close() const;
+  /// Ends the output after what was written. Frames keep arriving.
+  void half_close() const;
+  /// Waits until the kernel has taken all writes. Await it like an `ask` of the actor `self`. It
+  /// fails with `unreachable` when the socket closes, as it does if its peer stops reading.
+  asked<room_request> room(const actor_base& self,
+                           std::chrono::milliseconds deadline = std::chrono::hours{24}) const;
+  /// Replaces the option for this connection, and restarts the wait for a frame. Throws
+  /// `bad_result` unless it is between 0 and 30 days.
+  void idle_timeout(std::chrono::milliseconds timeout) const;
 
   /// What was written, and has not yet been passed to the kernel.
   std::size_t unsent_bytes() const;

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/notify_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
+#include <coppice/runtime/tcp/frame_search_private.hpp>
 #include <coppice/runtime/tcp/socket_owner_private.hpp>
 
 #include <algorithm>
@@ -21,7 +22,8 @@ socket_core::socket_core(std::uint64_t number, std::shared_ptr<socket_profile> p
       state_(profile_->rules, link->is_established() ? socket_state::never : handshake_deadline),
       transport_(std::move(link)),
       next_recheck_(profile_->checks_clients ? 0 : socket_state::never),
-      on_handshake_(std::move(then)) {
+      on_handshake_(std::move(then)),
+      memory_(detail::buffer_budget::of(profile_->home())) {
   if (!profile_->is_outgoing()) drain_hold_ = detail::drain_board::of(profile_->home()).hold();
   profile_->count_open(1);
 }
@@ -57,17 +59,31 @@ std::function<void()> socket_core::advance(tick now) {
         call(self, failure);
       };
     }
-    execute(due, payload);
+    execute(due, payload, now);
   }
+  memory_.set(state_.allocated(), *this);
+  answer_room_waiters();  // last, so that a stop reaches the actor before its handler returns
   return then;
 }
 
-void socket_core::execute(action what, std::string& payload) {
+void socket_core::execute(action what, std::string& payload, tick now) {
   switch (what) {
     case action::none: break;
-    case action::report_handshake: peer_name_ = transport_->peer_name(); break;
+    case action::report_handshake:
+      peer_address_ = transport_->peer_address();
+      peer_name_ = transport_->peer_name();
+      break;
     case action::deliver: deliver_frame(shared_from_this(), *actor_, std::move(payload)); break;
-    case action::tell_half_closed: detail::notify(*actor_, half_closed{number_}); break;
+    case action::deliver_first:
+      deliver_frame_first(shared_from_this(), *actor_, std::move(payload));
+      break;
+    case action::search:
+      search_frame(shared_from_this(), profile_, *actor_, state_.lend_input());
+      break;
+    case action::advance_frame: advance_frame(shared_from_this(), *actor_); break;
+    case action::withdraw_events: withdraw_events(shared_from_this(), *actor_); break;
+    case action::read: read(now); break;
+    case action::tell_half_closed: deliver_half_closed(shared_from_this(), *actor_); break;
     case action::tell_draining: detail::notify(*actor_, draining{}); break;
     case action::check_actor: check_actor(); break;
     case action::report_reason:
@@ -78,6 +94,15 @@ void socket_core::execute(action what, std::string& payload) {
     case action::close_transport: close_transport(); break;
     case action::retire: retire(); break;
   }
+}
+
+void socket_core::read(tick now) {
+  const std::size_t before = state_.input().size();
+  const transport::status got = transport_->read(state_.input());
+  if (transport_->is_established()) state_.on_established();
+  state_.on_read(state_.input().size() - before, now);
+  if (got != transport::status::open)
+    state_.on_input_ended(got == transport::status::failed ? transport_->failure() : "");
 }
 
 void socket_core::send(tick now) {
@@ -100,16 +125,35 @@ void socket_core::schedule(tick now) {
                    std::memory_order_relaxed);
 }
 
+void socket_core::answer_room_waiters() {
+  if (room_waiters_.empty()) return;
+  switch (state_.output_room()) {
+    case socket_state::room::available: return room_waiters_.succeed();
+    case socket_state::room::closed: return room_waiters_.fail(describe_close());
+    case socket_state::room::awaited: return;
+  }
+}
+
+std::string socket_core::describe_close() const {
+  std::string text = "the connection with " + peer_address_ + " has closed: ";
+  text += name(state_.reason() == close_reason::none ? close_reason::broken : state_.reason());
+  return state_.details().empty() ? text : text + ": " + state_.details();
+}
+
 /// A peer's behaviour is no failure of a server. A client has to be restarted.
 void socket_core::stop_actor() {
   const bool is_outgoing = profile_->is_outgoing();
   if (is_outgoing && state_.reason() == close_reason::closed)
     return state_.on_detached(profile_->now());
-  std::string text = "the connection with " + peer_address_ + " has closed: ";
-  text += name(state_.reason());
-  if (!state_.details().empty()) text += ": " + state_.details();
+  const std::string text = describe_close();
   const exit_reason why = is_outgoing ? exit_reason::failed(text) : exit_reason::shutdown(text);
-  detail::incarnation_ref{*actor_}.post([actor = actor_, why] { actor->request_stop(why); });
+  const bool settles = !is_outgoing && state_.reason() == close_reason::broken;
+  detail::incarnation_ref{*actor_}.post([actor = actor_, why, settles] {
+    // A peer's reset must not get a waiting handler killed, which would skip `stopping`.
+    if (settles && actor->waits() > 0 && actor->ends_with_incarnation())
+      actor->stop(why, actor->deadline_in(socket_state::settle_ms + actor->shutdown_ms()));
+    else actor->request_stop(why);
+  });
 }
 
 void socket_core::check_actor() {
@@ -136,33 +180,45 @@ void socket_core::retire() {
 // ---- inputs -------------------------------------------------------------------------------------
 
 bool socket_core::write(std::string_view payload) {
-  const std::lock_guard lock{mutex_};
-  if (!state_.can_write()) return false;
-  if (const char* const why = profile_->rules.frames.refusal_of(payload)) {
-    profile_->report_refused_write(why, peer_address_);
+  std::unique_lock lock{mutex_};
+  if (has_retired_) return false;
+  if (state_.can_write()) {
+    if (const char* const why = profile_->rules.frames.refusal_of(payload)) {
+      profile_->report_refused_write(why, peer_address_);
+      return false;
+    }
+    const tick now = profile_->now();
+    state_.write(payload, now);
+    advance(now);
+  }
+  if (!state_.can_write()) {
+    if (profile_) profile_->count_late_write();
     return false;
   }
-  state_.write(payload);
-  advance(profile_->now());
-  return state_.can_write();
+  lock.unlock();
+  memory_.enforce();
+  return true;
+}
+
+void socket_core::await_room(reply_slot<done> waiter) {
+  const std::lock_guard lock{mutex_};
+  room_waiters_.add(std::move(waiter), has_retired_ ? 0 : profile_->now());
+  answer_room_waiters();
 }
 
 void socket_core::on_ready(direction of) {
-  update([&](tick) {
+  update([&](tick now) {
     (of == direction::input ? awaits_input_ : awaits_output_) = false;
-    if (of == direction::output || !state_.wants_input()) return;
-    const transport::status got = transport_->read(state_.input());
-    if (transport_->is_established()) state_.on_established();
-    if (got != transport::status::open)
-      state_.on_input_ended(got == transport::status::failed ? transport_->failure() : "");
+    if (of == direction::input && state_.wants_input()) read(now);
   });
+  memory_.enforce();
 }
 
 socket_core::usage socket_core::on_tick() {
   constexpr tick recheck_ms = 1'000;
   usage used;
   update([&](tick now) {
-    state_.on_tick(state_.is_lingering() && transport_->is_delivered());
+    state_.on_tick(state_.is_lingering() && transport_->is_delivered(), now);
     if (now >= next_recheck_ && transport_) {
       next_recheck_ = now + recheck_ms;
       if (const std::string why = transport_->recheck(); !why.empty())
@@ -202,6 +258,23 @@ void socket_core::on_frame_postponed(bool is_postponed) {
   update([&](tick now) { state_.on_frame_postponed(is_postponed, now); });
 }
 
+void socket_core::on_searched(byte_queue input, std::size_t length) {
+  update([&](tick now) { state_.on_searched(std::move(input), length, now); });
+}
+
+void socket_core::half_close() {
+  update([&](tick) { state_.half_close(); });
+}
+
+void socket_core::set_idle_timeout(tick ms) {
+  update([&](tick now) { state_.set_idle_timeout(ms, now); });
+}
+
+void socket_core::release_buffers() {
+  abort(close_reason::buffer_limit,
+        "the node's buffers are too large for its memory limit, and this one was the largest");
+}
+
 void socket_core::close(close_reason why, std::string_view details) {
   update([&](tick now) { state_.close(why, now, details); });
 }
@@ -226,6 +299,11 @@ bool socket_core::abort_if_silent() {
 std::size_t socket_core::unsent_bytes() {
   const std::lock_guard lock{mutex_};
   return state_.unsent().size();
+}
+
+std::string socket_core::peer_address() {
+  const std::lock_guard lock{mutex_};
+  return peer_address_;
 }
 
 std::string socket_core::peer_name() {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/buffer_budget_private.hpp>
 #include <coppice/runtime/cluster/drain_board_private.hpp>
+#include <coppice/runtime/tcp/room_waiters_private.hpp>
 #include <coppice/runtime/tcp/socket_profile_private.hpp>
 #include <coppice/runtime/tcp/socket_state_private.hpp>
 #include <coppice/runtime/tcp/transport_private.hpp>
@@ -22,6 +24,7 @@ using socket_ptr = std::shared_ptr<socket_core>;
 /// reads, and the actor's thread writes directly. Once it has retired, it refers to nothing in the
 /// actor system, so a `socket` may outlive that.
 class socket_core final : public transport::waiter,
+                          public detail::buffer_holder,
                           public std::enable_shared_from_this<socket_core> {
  public:
   /// Without a `failure`, it must lead to a call of `detach`, possibly after `attach`.
@@ -32,6 +35,12 @@ class socket_core final : public transport::waiter,
     std::size_t bytes = 0;
     tick since = 0;
   };
+  /// Used on the actor's thread, without the mutex.
+  struct actor_data {
+    detail::node* frame_in_flight = nullptr;  ///< set by its sender, while there is none
+    detail::notice* half_closed_in_flight = nullptr;
+    frame_finder finder{};
+  };
 
   socket_core(std::uint64_t number, std::shared_ptr<socket_profile> profile,
               std::unique_ptr<transport> link, tick handshake_deadline, handshake_handler then);
@@ -39,8 +48,11 @@ class socket_core final : public transport::waiter,
   // See `socket`.
   bool write(std::string_view payload);
   void close(close_reason why, std::string_view details = {});
+  void half_close();
+  void await_room(reply_slot<done> waiter);
+  void set_idle_timeout(tick ms);
   std::size_t unsent_bytes();
-  const std::string& peer_address() const noexcept { return peer_address_; }
+  std::string peer_address();
   std::string peer_name();
   close_reason reason();
   std::uint64_t number() const noexcept { return number_; }
@@ -50,13 +62,16 @@ class socket_core final : public transport::waiter,
   void detach();
   void on_frame_handled();
   void on_frame_postponed(bool is_postponed);
+  actor_data& owner_data() noexcept { return owner_data_; }
   /// See `socket_state`.
+  void on_searched(byte_queue input, std::size_t length);
   void end(close_reason why, std::string_view details);
   void abort(close_reason why, std::string_view details);
   /// Makes room for another connection. False: this one is in use.
   bool abort_if_silent();
 
   void on_ready(direction of) override;
+  void release_buffers() override;
   /// Also starts a new socket.
   void check_drain();
   bool needs_tick(tick now) const noexcept { return now >= next_tick_; }
@@ -67,16 +82,19 @@ class socket_core final : public transport::waiter,
   template <class Change>
   void update(Change change);
   std::function<void()> advance(tick now);
-  void execute(socket_state::action what, std::string& payload);
+  void execute(socket_state::action what, std::string& payload, tick now);
+  void read(tick now);
   void send(tick now);
   void schedule(tick now);
+  void answer_room_waiters();
+  std::string describe_close() const;
   void stop_actor();
   void check_actor();
   void close_transport();
   void retire();
 
   const std::uint64_t number_;
-  const std::string peer_address_;
+  std::string peer_address_;
   std::atomic<tick> next_tick_{0};
   std::atomic<bool> has_retired_{false};
   std::mutex mutex_;
@@ -89,6 +107,9 @@ class socket_core final : public transport::waiter,
   handshake_handler on_handshake_;
   detail::drain_board::registration drain_hold_;
   std::string peer_name_;
+  room_waiters room_waiters_;
+  detail::buffer_budget::account memory_;
+  actor_data owner_data_;
 };
 
 }  // namespace coppice::tcp

@@ -17,8 +17,12 @@ struct frame_envelope final : detail::event_node<frame> {
   frame_envelope(socket_ptr from, std::string payload) noexcept
       : event_node({std::move(payload), from->number()}), origin(std::move(from)) {
     type = &record;
+    origin->owner_data().frame_in_flight = this;
   }
-  ~frame_envelope() { origin->on_frame_handled(); }
+  ~frame_envelope() {
+    origin->owner_data().frame_in_flight = nullptr;
+    origin->on_frame_handled();
+  }
 
   static const detail::node_type record;
   const socket_ptr origin;
@@ -40,6 +44,42 @@ constinit const detail::node_type frame_envelope::record = [] {
   return own;
 }();
 
+/// Null: the socket has no frame that waits for its handler.
+detail::node* take_waiting_frame(socket_core& from, detail::cell& actor) noexcept {
+  // This record selects one envelope, which survives being discarded and gets its own record back.
+  static constexpr detail::node_type selected = [] {
+    detail::node_type own = frame_envelope::type_record;
+    own.destroy = [](detail::node* x) noexcept { x->type = &frame_envelope::record; };
+    return own;
+  }();
+  detail::node* const envelope = from.owner_data().frame_in_flight;
+  if (!envelope) return nullptr;
+  envelope->type = &selected;
+  actor.discard_messages(selected);
+  if (std::exchange(envelope->type, &frame_envelope::record) == &selected) return nullptr;
+  envelope->next = nullptr;
+  from.on_frame_postponed(false);
+  return envelope;
+}
+
+struct half_closed_envelope final : detail::notice_node<half_closed> {
+  half_closed_envelope(socket_ptr from, const detail::cell& to) noexcept
+      : notice_node({from->number()}, to.incarnation()), origin(std::move(from)) {
+    type = &record;
+    origin->owner_data().half_closed_in_flight = this;
+  }
+  ~half_closed_envelope() { origin->owner_data().half_closed_in_flight = nullptr; }
+
+  static const detail::node_type record;
+  const socket_ptr origin;
+};
+
+constinit const detail::node_type half_closed_envelope::record = [] {
+  detail::node_type own = type_record;
+  own.destroy = [](node* x) noexcept { delete static_cast<half_closed_envelope*>(x); };
+  return own;
+}();
+
 /// Detaches the socket when it is destroyed.
 class socket_claim {
  public:
@@ -50,7 +90,9 @@ class socket_claim {
     return *this;
   }
   ~socket_claim() {
-    if (core_) core_->detach();
+    if (!core_) return;
+    core_->owner_data().finder = nullptr;
+    core_->detach();
   }
   socket_core* operator->() const noexcept { return core_.get(); }
 
@@ -91,6 +133,33 @@ void deliver_frame(socket_ptr from, detail::cell& to, std::string payload) {
   // The messages that an actor sends to itself have a reserve beyond the mailbox's limits.
   detail::incarnation_ref{to}.post([&to, refused = std::unique_ptr<frame_envelope>{
                                              envelope}]() mutable { to.send(refused.release()); });
+}
+
+void deliver_frame_first(socket_ptr from, detail::cell& to, std::string payload) {
+  detail::incarnation_ref{to}.post(
+      [core = std::move(from), &to, bytes = std::move(payload)]() mutable {
+        to.handle_again(new frame_envelope{std::move(core), std::move(bytes)});
+      });
+}
+
+void deliver_half_closed(socket_ptr from, detail::cell& to) {
+  detail::incarnation_ref{to}.post([core = std::move(from), &to] {
+    to.handle_later(new half_closed_envelope{core, to});
+  });
+}
+
+void advance_frame(socket_ptr from, detail::cell& actor) {
+  detail::incarnation_ref{actor}.post(
+      [core = std::move(from), &actor] { actor.handle_again(take_waiting_frame(*core, actor)); });
+}
+
+void withdraw_events(socket_ptr from, detail::cell& actor) {
+  detail::incarnation_ref{actor}.post([core = std::move(from), &actor] {
+    if (detail::node* const stale = take_waiting_frame(*core, actor)) detail::destroy(stale);
+    // An actor ignores the notices for other incarnations, and none has this number.
+    if (detail::notice* const stale = core->owner_data().half_closed_in_flight)
+      stale->incarnation = 0;
+  });
 }
 
 }  // namespace coppice::tcp

@@ -40,14 +40,16 @@ socket_rules common_rules(const Options& o) {
                  "`length_bytes` is " + std::to_string(o.length_bytes) + "; choose 0, 1, 2 or 4");
   require_option(o.length_bytes == 0 || o.delimiter.empty(),
                  "set `length_bytes` or `delimiter`, but not both");
+  require_option(!o.find_frame || (o.length_bytes == 0 && o.delimiter.empty()),
+                 "with `find_frame`, set neither `length_bytes` nor `delimiter`");
   require_option(o.tls_certificate.empty() == o.tls_key.empty(),
                  "set both `tls_certificate` and `tls_key`, or neither");
   in_range("delimiter", o.delimiter.size(), 0, 16, " bytes");
-  return {
-      {o.length_bytes, o.delimiter, in_range("max_frame_bytes", o.max_frame_bytes, 1, 1L << 30)},
-      in_range("max_unsent_bytes", o.max_unsent_bytes, 1, 1L << 32),
-      in_range("idle_timeout", o.idle_timeout.count(), 0, 30 * day_ms, " ms"),
-      in_range("flush_timeout", o.flush_timeout.count(), 0, day_ms, " ms")};
+  return {{o.length_bytes, o.delimiter, in_range("max_frame_bytes", o.max_frame_bytes, 1, 1L << 30),
+           o.find_frame},
+          in_range("max_unsent_bytes", o.max_unsent_bytes, 1, 1L << 32),
+          checked_idle_ms(o.idle_timeout),
+          in_range("flush_timeout", o.flush_timeout.count(), 0, day_ms, " ms")};
 }
 
 bool uses_tls(const connect_options& o) { return o.tls || !o.tls_ca.empty() || !o.tls_key.empty(); }
@@ -169,6 +171,15 @@ void socket_profile::count_lost_output() {
       .add(1);
 }
 
+void socket_profile::count_late_write() {
+  home()
+      .metrics
+      .own(metric_kind::counter, "coppice_tcp_late_writes_total",
+           "Writes that were not sent because the connection had closed or broken.",
+           {{"listener", listener_path}})
+      .add(1);
+}
+
 void socket_profile::warn(std::string_view what) const {
   log_for(*actor_, log_level::warning, what);
 }
@@ -177,6 +188,10 @@ bool socket_profile::may_warn(std::atomic<tick>& next) const noexcept {
   constexpr tick interval_ms = 10'000;
   tick due = next;
   return now() >= due && next.compare_exchange_strong(due, now() + interval_ms);
+}
+
+tick checked_idle_ms(std::chrono::milliseconds timeout) {
+  return in_range("idle_timeout", timeout.count(), 0, 30 * day_ms, " ms");
 }
 
 }  // namespace coppice::tcp

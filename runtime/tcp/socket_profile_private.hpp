@@ -8,6 +8,7 @@
 
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -17,7 +18,11 @@ namespace coppice::tcp {
 
 class tls_source;
 
-inline constexpr auto close_reason_count = static_cast<std::size_t>(close_reason::start_failed) + 1;
+inline constexpr auto close_reason_count =
+    static_cast<std::size_t>(close_reason::invalid_frame) + 1;
+
+/// Throws `bad_result` if it is out of range.
+tick checked_idle_ms(std::chrono::milliseconds timeout);
 
 /// What the sockets of one listener share: checked options, TLS files, metrics and the log. Each
 /// outgoing socket has its own. Thread-safe. The constructors throw `bad_result` for invalid
@@ -40,6 +45,7 @@ class socket_profile {
   void report_close(close_reason why, std::string_view details, std::string_view peer);
   void report_refused_write(std::string_view why, std::string_view peer);
   void count_lost_output();
+  void count_late_write();
   void warn(std::string_view what) const;
 
   const socket_rules rules;

@@ -8,11 +8,14 @@ namespace coppice::tcp {
 
 socket_state::action socket_state::next(tick now, std::string& payload) {
   enforce_limits(now);
+  if (is_half_closing_ && can_send() && !has_output() && !std::exchange(is_output_finished_, true))
+    return action::finish_output;
   if (reason_ == close_reason::none && actor_ == actor_phase::running)
     if (const action due = next_input(now, payload); due != action::none) return due;
   const bool has_ended = reason_ != close_reason::none;
   if (actor_ == actor_phase::unborn && (has_ended || handshake_deadline_ == never)) {
     actor_ = actor_phase::starting;
+    last_input_ = now;
     if (has_ended) on_detached(now);
     return action::report_handshake;
   }
@@ -20,6 +23,9 @@ socket_state::action socket_state::next(tick now, std::string& payload) {
   decoder_.clear();
   if (!std::exchange(is_reported_, true)) return action::report_reason;
   if (actor_ != actor_phase::running) return next_output();
+  if (reason_ == close_reason::closed && (is_frame_in_flight_ || told_half_closed_) &&
+      !std::exchange(has_withdrawn_events_, true))
+    return action::withdraw_events;
   actor_ = actor_phase::stopping;
   return action::stop_actor;
 }
@@ -29,35 +35,44 @@ void socket_state::enforce_limits(tick now) {
     abort(close_reason::slow_peer, "the peer has fallen behind by more than `max_unsent_bytes`");
   if (now >= flush_deadline_) abort(reason_);
   if (now >= handshake_deadline_)
-    abort(close_reason::handshake_failed, "the TLS handshake has timed out");
+    abort(close_reason::handshake_failed, "the TLS handshake or the PROXY header has timed out");
   if (now >= drain_deadline_) end(close_reason::drained);
   if (now >= settle_deadline_) on_actor_checked(false);
-  if (now >= std::max(settle_deadline_, idle_since_ + settle_ms) && has_output())
-    end(close_reason::slow_peer, "the peer has ended its output, and has stopped reading");
+  if (now >= output_deadline())
+    abort(close_reason::slow_peer, "the peer has not read for `idle_timeout`");
   if (now < idle_deadline()) return;
-  if (is_backed_up()) abort(close_reason::slow_peer, "the peer has not read for `idle_timeout`");
-  else if (is_frame_postponed_) end(close_reason::idle, "a frame was postponed for `idle_timeout`");
+  if (is_frame_postponed_) end(close_reason::idle, "a frame was postponed for `idle_timeout`");
   else end(close_reason::idle, "no frame has arrived for `idle_timeout`");
 }
 
 socket_state::action socket_state::next_input(tick now, std::string& payload) {
   if (drain_deadline_ != never && !std::exchange(told_draining_, true))
     return action::tell_draining;
-  if (is_frame_in_flight_ || is_backed_up()) return action::none;
+  // The rest of a broken connection's input overtakes the actor's other messages. Their handlers
+  // could only write to a dead socket, so they are left to the next incarnation.
+  if (is_output_broken_ && !std::exchange(has_advanced_frame_, true) && is_frame_in_flight_)
+    return action::advance_frame;
+  if (is_frame_in_flight_ || is_searching_ || is_backed_up()) return action::none;
   switch (decoder_.next(rules_.frames, payload)) {
     case frame_decoder::outcome::complete:
       is_frame_in_flight_ = has_had_frame_ = true;
-      return action::deliver;
+      return is_output_broken_ ? action::deliver_first : action::deliver;
+    case frame_decoder::outcome::needs_search: is_searching_ = true; return action::search;
     case frame_decoder::outcome::too_large:
       end(close_reason::frame_too_large, "a frame is longer than `max_frame_bytes`");
       return action::none;
     case frame_decoder::outcome::incomplete: break;
   }
-  return has_input_ended_ ? after_last_frame(now) : action::none;
+  if (has_input_ended_) return after_last_frame(now);
+  return is_output_broken_ ? action::read : action::none;
 }
 
 socket_state::action socket_state::after_last_frame(tick now) {
-  if (takes_half_closed_ && details_.empty() && decoder_.buffered() == 0)
+  if (is_output_broken_) {
+    end(close_reason::broken, std::string{details_});
+    return action::none;
+  }
+  if (takes_half_closed_ && decoder_.buffered() == 0)
     return std::exchange(told_half_closed_, true) ? action::none : action::tell_half_closed;
   settle_deadline_ =
       std::min(settle_deadline_, now + (rules_.is_outgoing ? rules_.flush_ms : settle_ms));
@@ -67,7 +82,7 @@ socket_state::action socket_state::after_last_frame(tick now) {
 socket_state::action socket_state::next_output() {
   if (output_ == phase::flushing && !has_output()) {
     output_ = phase::lingering;
-    return action::finish_output;
+    if (!std::exchange(is_output_finished_, true)) return action::finish_output;
   }
   if (is_output_broken_ || (is_lingering() && has_input_ended_ && !is_output_pending_))
     output_ = phase::closed;
@@ -79,15 +94,21 @@ socket_state::action socket_state::next_output() {
 tick socket_state::deadline() const noexcept {
   if (reason_ != close_reason::none) return is_lingering() ? 0 : flush_deadline_;
   if (settle_deadline_ != never) return 0;
-  return std::min({handshake_deadline_, drain_deadline_, idle_deadline()});
+  return std::min({handshake_deadline_, drain_deadline_, idle_deadline(), output_deadline()});
 }
 
 /// Time in which the peer waits for the actor does not count, except for a postponed frame, which
 /// has no other deadline.
 tick socket_state::idle_deadline() const noexcept {
-  const bool waits = actor_ == actor_phase::running &&
+  const bool waits = actor_ == actor_phase::running && !is_searching_ && !is_backed_up() &&
                      (!is_frame_in_flight_ || is_frame_postponed_) && settle_deadline_ == never;
-  return waits && rules_.idle_ms > 0 ? idle_since_ + rules_.idle_ms : never;
+  return waits && idle_ms_ > 0 ? idle_since_ + idle_ms_ : never;
+}
+
+/// After the end, the deadlines of the actor's stop and of the flush apply instead.
+tick socket_state::output_deadline() const noexcept {
+  const bool waits = reason_ == close_reason::none && actor_ != actor_phase::unborn && has_output();
+  return waits && idle_ms_ > 0 ? last_progress_ + idle_ms_ : never;
 }
 
 bool socket_state::is_silent() const noexcept {
@@ -101,7 +122,13 @@ bool socket_state::wants_input() const noexcept {
   if (has_input_ended_ || output_ == phase::closed) return false;
   // After the end, input is discarded. A peer that is blocked in a write would not read.
   if (reason_ != close_reason::none || actor_ == actor_phase::unborn) return true;
-  return actor_ == actor_phase::running && !is_frame_in_flight_ && !is_backed_up();
+  return actor_ == actor_phase::running && !is_frame_in_flight_ && !is_searching_ &&
+         !is_backed_up();
+}
+
+void socket_state::on_read(std::size_t bytes, tick now) noexcept {
+  if (bytes > 0) last_input_ = now;
+  else if (is_output_broken_) has_input_ended_ = true;
 }
 
 void socket_state::on_input_ended(const std::string& failure) {
@@ -109,7 +136,7 @@ void socket_state::on_input_ended(const std::string& failure) {
   if (handshake_deadline_ == never) {
     if (!failure.empty()) on_write_failed(failure);
   } else if (failure.empty()) {  // as a load balancer's probe does
-    end(close_reason::peer_closed, "the peer has closed the connection during the TLS handshake");
+    end(close_reason::peer_closed, "the peer has closed the connection during the handshake");
   } else {
     end(close_reason::handshake_failed, failure);
   }
@@ -117,6 +144,7 @@ void socket_state::on_input_ended(const std::string& failure) {
 
 void socket_state::on_sent(std::size_t bytes, bool is_pending, tick now) {
   if (bytes > 0 && (has_input_ended_ || is_backed_up())) idle_since_ = now;
+  if (bytes > 0 || !has_output()) last_progress_ = now;
   unsent_.consume(bytes);
   is_output_pending_ = is_pending;
 }
@@ -129,9 +157,9 @@ void socket_state::on_write_failed(const std::string& failure) {
   if (reason_ == close_reason::none && details_.empty()) details_ = failure;
 }
 
-void socket_state::on_tick(bool is_delivered) noexcept {
+void socket_state::on_tick(bool is_delivered, tick now) noexcept {
   is_check_due_ = true;
-  if (is_lingering() && is_delivered) output_ = phase::closed;
+  if (is_lingering() && is_delivered && now >= last_input_ + quiet_ms) output_ = phase::closed;
 }
 
 // ---- the actor ----------------------------------------------------------------------------------
@@ -158,9 +186,29 @@ void socket_state::on_frame_postponed(bool is_postponed, tick now) noexcept {
 }
 
 void socket_state::on_actor_checked(bool is_busy) {
-  if (is_busy || has_output()) return;  // the peer may read at its own pace
-  if (!details_.empty()) end(close_reason::broken, std::string{details_});
-  else end(decoder_.buffered() > 0 ? close_reason::incomplete_frame : close_reason::peer_closed);
+  if (is_busy || has_output() || is_output_broken_) return;  // the peer may read at its own pace
+  end(decoder_.buffered() > 0 ? close_reason::incomplete_frame : close_reason::peer_closed);
+}
+
+void socket_state::on_searched(byte_queue bytes, std::size_t length, tick now) noexcept {
+  if (length > 0 && length <= bytes.size()) idle_since_ = now;
+  decoder_.on_searched(std::move(bytes), length);
+  is_searching_ = false;
+}
+
+void socket_state::set_idle_timeout(tick ms, tick now) noexcept {
+  idle_ms_ = ms;
+  idle_since_ = now;
+}
+
+void socket_state::write(std::string_view payload, tick now) {
+  if (!has_output()) last_progress_ = now;
+  rules_.frames.append_frame(unsent_.back(), payload);
+}
+
+socket_state::room socket_state::output_room() const noexcept {
+  if (reason_ != close_reason::none || is_output_broken_) return room::closed;
+  return has_output() ? room::awaited : room::available;
 }
 
 // ---- closing ------------------------------------------------------------------------------------

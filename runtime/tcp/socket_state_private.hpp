@@ -28,20 +28,27 @@ struct socket_rules {
 /// The input ends with the first close reason, whereupon the actor is stopped. The output stays
 /// open for the actor's last writes, and then goes through these phases:
 ///
-///     open       -> flushing    `close`, which the actor's exit implies
+///     open       -> flushing    `close`, which the actor's exit implies. `half_close` stays `open`
 ///     flushing   -> lingering   all is sent. Closing with unread input would reset the connection
-///     lingering  -> closed      the peer has closed too, or has acknowledged everything
+///     lingering  -> closed      the peer has closed too, or has acknowledged all and is quiet
 ///     any        -> closed      `abort`, or the flush timeout
 class socket_state {
  public:
   static constexpr tick never = std::numeric_limits<tick>::max();
   /// How long a server's actor may take to finish its work after the peer's last frame.
   static constexpr tick settle_ms = 60'000;
+  /// A peer whose input pauses for this long is probably reading, and will cause no reset.
+  static constexpr tick quiet_ms = 500;
 
   enum class action : std::uint8_t {
     none,
     report_handshake,  ///< it has succeeded, unless there is a `reason`
     deliver,  ///< the payload; answered by `on_frame_handled`
+    deliver_first,  ///< the same, ahead of the actor's other messages
+    search,  ///< in `lend_input`; answered by `on_searched` or `end`
+    advance_frame,  ///< the one in flight moves to the front of the mailbox
+    withdraw_events,  ///< those in the mailbox are discarded
+    read,  ///< without waiting for readiness; answered by `on_read`
     tell_half_closed,
     tell_draining,
     check_actor,  ///< answered by `on_actor_checked`
@@ -52,9 +59,11 @@ class socket_state {
     retire  ///< both the transport and the actor have ended
   };
 
+  enum class room : std::uint8_t { available, awaited, closed };
+
   /// `rules` must be valid until `retire`.
   socket_state(const socket_rules& rules, tick handshake_deadline) noexcept
-      : rules_(rules), handshake_deadline_(handshake_deadline) {}
+      : rules_(rules), idle_ms_(rules.idle_ms), handshake_deadline_(handshake_deadline) {}
 
   action next(tick now, std::string& payload);
   /// When `next` must be called again, even without any input.
@@ -64,6 +73,8 @@ class socket_state {
   bool wants_input() const noexcept;
   std::string& input() noexcept { return decoder_.input(); }
   void on_established() noexcept { handshake_deadline_ = never; }
+  /// A read has appended this many bytes to `input`.
+  void on_read(std::size_t bytes, tick now) noexcept;
   /// `failure` is empty if the peer has ended its output in an orderly way.
   void on_input_ended(const std::string& failure);
   std::string_view unsent() const noexcept { return unsent_.view(); }
@@ -73,7 +84,7 @@ class socket_state {
   void on_write_failed(const std::string& failure);
   bool can_send() const noexcept { return output_ != phase::closed && !is_output_broken_; }
   /// `is_delivered`: see `transport`; it matters only while `is_lingering`.
-  void on_tick(bool is_delivered) noexcept;
+  void on_tick(bool is_delivered, tick now) noexcept;
   bool is_lingering() const noexcept { return output_ == phase::lingering; }
 
   // The actor.
@@ -83,9 +94,16 @@ class socket_state {
   void on_frame_handled(tick now) noexcept;
   void on_frame_postponed(bool is_postponed, tick now) noexcept;
   void on_actor_checked(bool is_busy);
-  bool can_write() const noexcept { return output_ == phase::open && !is_output_broken_; }
+  byte_queue lend_input() noexcept { return decoder_.lend(); }
+  void on_searched(byte_queue bytes, std::size_t length, tick now) noexcept;
+  void set_idle_timeout(tick ms, tick now) noexcept;
+  bool can_write() const noexcept {
+    return output_ == phase::open && !is_output_broken_ && !is_half_closing_;
+  }
   /// Requires `can_write`, and a payload that the framing accepts.
-  void write(std::string_view payload) { rules_.frames.append_frame(unsent_.back(), payload); }
+  void write(std::string_view payload, tick now);
+  void half_close() noexcept { is_half_closing_ = true; }
+  room output_room() const noexcept;
 
   void on_drain(bool is_draining, tick now) noexcept;
   /// Stops the input and the actor. Only the first reason counts.
@@ -102,6 +120,7 @@ class socket_state {
   /// It is open, and owes its handshake or its first frame.
   bool is_silent() const noexcept;
   std::size_t buffered() const noexcept { return decoder_.buffered() + unsent_.size(); }
+  std::size_t allocated() const noexcept { return decoder_.allocated() + unsent_.allocated(); }
 
  private:
   enum class phase : std::uint8_t { open, flushing, lingering, closed };
@@ -117,12 +136,14 @@ class socket_state {
     return !rules_.is_outgoing && unsent_.size() > rules_.max_unsent_bytes / 2;
   }
   tick idle_deadline() const noexcept;
+  tick output_deadline() const noexcept;
 
   const socket_rules& rules_;
   frame_decoder decoder_;
   byte_queue unsent_;
   std::string details_;  ///< of the reason; before there is one, of the transport's failure
-  tick idle_since_ = 0;
+  tick idle_ms_, idle_since_ = 0, last_input_ = 0;
+  tick last_progress_ = 0;  ///< of the output, or when it was last empty
   tick handshake_deadline_, drain_deadline_ = never, settle_deadline_ = never;
   tick flush_deadline_ = never;
   phase output_ = phase::open;
@@ -130,11 +151,12 @@ class socket_state {
   close_reason reason_ = close_reason::none;
   bool has_input_ended_ = false, is_output_broken_ = false, is_output_pending_ = false;
   bool has_lost_output_ = false, is_frame_in_flight_ = false, has_had_frame_ = false;
-  bool is_frame_postponed_ = false;
+  bool is_frame_postponed_ = false, is_searching_ = false, is_half_closing_ = false;
   bool takes_half_closed_ = false, is_check_due_ = true;
   // The actions that were returned.
   bool told_half_closed_ = false, told_draining_ = false, is_reported_ = false;
-  bool is_transport_closed_ = false;
+  bool is_transport_closed_ = false, is_output_finished_ = false, has_advanced_frame_ = false;
+  bool has_withdrawn_events_ = false;
 };
 
 }  // namespace coppice::tcp

@@ -107,6 +107,12 @@ void tcp_peer::half_close() {
   end_->exchange_bytes();
 }
 
+void tcp_peer::reset() {
+  if (end_->transport) end_->transport->reset_on_close();
+  end_->transport.reset();
+  end_->is_closed = true;
+}
+
 bool tcp_peer::is_closed() const {
   end_->exchange_bytes();
   return end_->is_closed;

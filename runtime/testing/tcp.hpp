@@ -13,9 +13,10 @@
 /// The other end of a TCP connection, for tests in virtual time. There, `tcp::listener` and
 /// `tcp::connect` use a network in memory, which each actor system has for itself.
 ///
-///     coppice::testing::tcp_peer client{run.system(), {.address = "127.0.0.1:9000", .delimiter =
-///     "\n"}}; client.write("hello"); run.run_until_idle(); CHECK(client.read() ==
-///     std::vector<std::string>{"hello"});
+///     coppice::testing::tcp_peer client{run.system(), {.delimiter = "\n"}};
+///     client.write("hello");
+///     run.run_until_idle();
+///     CHECK(client.read() == std::vector<std::string>{"hello"});
 ///
 /// Peers and servers may outlive their system. Their constructors throw `bad_result` in real time.
 namespace coppice::testing {
@@ -49,7 +50,9 @@ class tcp_peer {
   void set_reading(bool on);
   /// Ends the output after what was written.
   void half_close();
-  /// Whether the other side has closed. Its last frames can still be read.
+  /// Breaks the connection. The other side still gets the bytes that have already reached it.
+  void reset();
+  /// Whether the other side has closed or half-closed. Its last frames can still be read.
   bool is_closed() const;
 
  private:

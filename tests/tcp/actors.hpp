@@ -70,6 +70,8 @@ class scripted
   void obey(const std::string& word) {
     if (word == "throw") throw std::runtime_error{"planted"};
     if (word == "close") socket_.close();
+    else if (word == "half") socket_.half_close();
+    else if (word.starts_with("idle ")) socket_.idle_timeout(std::stoi(word.substr(5)) * 1s);
     else if (word == "who") socket_.write(socket_.peer_name() + '@' + socket_.peer_address());
     else if (word == "later")
       ask(self(), slow_call{}, 30s).then([this](const auto&) { socket_.write("now"); });

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Sockets in virtual time.
-#include "actors.hpp"
+#include "virtual_service.hpp"
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/testing/executor.hpp>
@@ -10,7 +10,6 @@
 
 #include <doctest/doctest.h>
 
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -51,58 +50,6 @@ class summariser : public coppice::actor<tcp::frame, tcp::half_closed, filler> {
   tcp::socket socket_;
   std::string all_;
 };
-
-struct service {
-  explicit service(tcp::listener_options given = {.length_bytes = 4},
-                   coppice::dynamic_spec spec = {})
-      : options(std::move(given)) {
-    spec.own.id = "connections";
-    tree.emplace(run.system(), "top", [this, spec](coppice::children& top) {
-      listener =
-          top.add<tcp::listener>({.id = "listener", .reject_while_restarting = true}, options,
-                                 top.dynamic<scripted, tcp::accepted>(spec, &closes));
-    });
-    run.run_until_idle();
-  }
-
-  tcp_peer connect(const std::string& name = {}) {
-    tcp_peer peer{run.system(), {options.address, options.length_bytes, options.delimiter, name}};
-    run.run_until_idle();
-    return peer;
-  }
-  strings say(tcp_peer& peer, const strings& frames) {
-    for (const std::string& bytes : frames) peer.write(bytes);
-    run.run_until_idle();
-    return peer.read();
-  }
-  bool serves(tcp_peer& peer) { return say(peer, {"ping"}) == strings{"ping"}; }
-  coppice::detail::core& home() { return coppice::detail::core_of(run.system()); }
-  double metric(const std::string& name) {
-    return home().metrics.value("coppice_tcp_" + name, {{"listener", "/top/listener"}}).value_or(0);
-  }
-  double closed(const char* reason) {
-    return home()
-        .metrics
-        .value("coppice_tcp_closed_total", {{"listener", "/top/listener"}, {"reason", reason}})
-        .value_or(0);
-  }
-  void restart_listener() {
-    coppice::detail_ref::get(listener)->kill(coppice::exit_reason::killed());
-    run.run_until_idle();
-  }
-  void drain(bool on) {
-    coppice::testing::set_draining(run.system(), on);
-    run.run_until_idle();
-  }
-
-  tcp::listener_options options;
-  history closes;
-  coppice::testing::executor run;
-  tcp::listener::address listener;
-  std::optional<coppice::supervised_tree> tree;
-};
-
-constexpr std::size_t mib = std::size_t{1} << 20;
 
 }  // namespace
 
@@ -212,7 +159,9 @@ TEST_CASE("a peer that half-closes may read a long reply at its own pace") {
     CHECK(s.closes.text() == "peer_closed");
   }
   SUBCASE("but not stop reading") {
-    s.run.advance(61s);
+    s.run.advance(299s);
+    CHECK(s.closes.text().empty());
+    s.run.advance(2s);
     CHECK(s.closes.text() == "slow_peer");
   }
 }
@@ -423,6 +372,8 @@ TEST_CASE("invalid options fail the listener's start, and name the option") {
   CHECK(failure({.address = "9000"}) == Contains{"expected host:port"});
   CHECK(failure({.length_bytes = 3}) == Contains{"`length_bytes` is 3"});
   CHECK(failure({.length_bytes = 2, .delimiter = "\n"}) == Contains{"but not both"});
+  const auto whole = [](std::string_view bytes) { return bytes.size(); };
+  CHECK(failure({.delimiter = "\n", .find_frame = whole}) == Contains{"with `find_frame`"});
   CHECK(failure({.idle_timeout = -1s}) == Contains{"`idle_timeout` is -1000 ms"});
   CHECK(failure({.connections = 0}) == Contains{"`connections` is 0"});
   CHECK(failure({.max_frame_bytes = 512 * mib}) == Contains{"raise `max_buffered_bytes`"});
