@@ -37,7 +37,8 @@ batch(actors backlog early_wake fairness queue_claim many_actors overflow_advice
 batch(actors outside deferred_work stress missing_threads own_thread eventually codec_peers
       busy_workers)
 
-batch(supervision backoff_model budget choice decision guard_rules id_index plan spec verdict)
+batch(supervision last_messages backoff_model budget choice decision guard_rules id_index plan spec
+      verdict)
 batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed
       failure_account)
 batch(supervision group guard ignore restart shutdown subtree supervision_otp tree mode overload
@@ -112,4 +113,4 @@ batch(simulation channel group_client tcp_nodes background actor_model)
 batch(simulation follow remote_room collector)
 
 batch(trace context export stored turn wire actor_tools delegation)
-batch(tcp socket find_frame output lost_connection)
+batch(tcp socket find_frame output lost_connection random_peers)
