@@ -3,7 +3,9 @@
 
 #include <curl/curl.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
+#include <cstdlib>
 #include <memory>
 #include <string>
 
@@ -45,9 +47,19 @@ inline header_list json_headers() {
   return all;
 }
 
+/// Unlike the `curl` command, libcurl ignores OpenSSL's variables for the system's authorities. An
+/// unreadable bundle is skipped, because it would fail every request.
+inline void trust_system(CURL* handle) {
+  if (const char* const file = ::secure_getenv("SSL_CERT_FILE"); file && ::access(file, R_OK) == 0)
+    curl_easy_setopt(handle, CURLOPT_CAINFO, file);
+  if (const char* const directory = ::secure_getenv("SSL_CERT_DIR"); directory && *directory)
+    curl_easy_setopt(handle, CURLOPT_CAPATH, directory);
+}
+
 /// Allows only HTTP and HTTPS, uses no signals, and never waits for a hung DNS lookup when a
 /// transfer ends. Sets all options, and returns the first failure.
 inline CURLcode set_client_options(CURL* handle, const char* user_agent) {
+  trust_system(handle);
   for (const CURLcode code : {curl_easy_setopt(handle, CURLOPT_PROTOCOLS_STR, "http,https"),
                               curl_easy_setopt(handle, CURLOPT_USERAGENT, user_agent),
                               curl_easy_setopt(handle, CURLOPT_NOSIGNAL, 1L),

@@ -7,7 +7,9 @@
 #include <sched.h>
 #include <sys/mount.h>
 
+#include <cstdlib>
 #include <future>
+#include <utility>
 
 #include "servers.hpp"
 #include "skip.hpp"
@@ -54,6 +56,16 @@ TEST_CASE("an HTTP client with a ca does not trust the system's authorities") {
                              issuer.path / "log"};
   servers::wait_until("an HTTPS server",
                       [&] { return bool{fetch_trusting(issuer.path / "ca.crt", url)}; });
+
+  // NOLINTBEGIN(concurrency-mt-unsafe): no actor system runs between the requests
+  for (const auto& [variable, path] : {std::pair{"SSL_CERT_FILE", issuer.path / "ca.crt"},
+                                       std::pair{"SSL_CERT_DIR", trusted.path}}) {
+    ::setenv(variable, path.c_str(), 1);
+    CHECK(fetch_trusting("", url));
+    CHECK_FALSE(fetch_trusting(unrelated.path / "ca.crt", url));
+    ::unsetenv(variable);
+  }
+  // NOLINTEND(concurrency-mt-unsafe)
 
   auto ran = std::async(std::launch::async, [&] {
     if (!replace_system_authorities(trusted.path)) return false;
