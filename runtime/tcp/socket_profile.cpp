@@ -2,6 +2,7 @@
 #include <coppice/runtime/tcp/socket_profile_private.hpp>
 
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/tcp/socket_registry_private.hpp>
 #include <coppice/runtime/tcp/tls_transport_private.hpp>
 #include <coppice/runtime/wire/address_private.hpp>
 #include <coppice/runtime/wire/tls_expiry_private.hpp>
@@ -50,7 +51,14 @@ socket_rules common_rules(const Options& o) {
       in_range("flush_timeout", o.flush_timeout.count(), 0, day_ms, " ms")};
 }
 
-bool uses_tls(const connect_options& o) { return o.tls || !o.tls_ca.empty() || !o.tls_key.empty(); }
+bool uses_tls(const connect_options& o) {
+  return o.tls || o.tls_allow_1_2 || !o.tls_ca.empty() || !o.tls_key.empty();
+}
+
+template <class Options>
+wire::tls_versions versions_of(const Options& o) {
+  return o.tls_allow_1_2 ? wire::tls_versions::from_1_2 : wire::tls_versions::only_1_3;
+}
 
 socket_rules rules_of(const listener_options& o) {
   socket_rules rules = common_rules(o);
@@ -61,6 +69,8 @@ socket_rules rules_of(const listener_options& o) {
       "raise `max_buffered_bytes` to at least `max_frame_bytes` plus `max_unsent_bytes`");
   require_option(o.tls_ca.empty() || !o.tls_key.empty(),
                  "`tls_ca` needs `tls_certificate` and `tls_key`");
+  require_option(!o.tls_allow_1_2 || !o.tls_key.empty(),
+                 "`tls_allow_1_2` needs `tls_certificate` and `tls_key`");
   require_option(o.tls_crl.empty() || !o.tls_ca.empty(), "`tls_crl` needs `tls_ca`");
   return rules;
 }
@@ -81,17 +91,30 @@ void log_for(const detail::cell& actor, log_level level, std::string_view text,
 
 /// Null in virtual time, whose network has no TLS.
 std::shared_ptr<tls_source> open_tls(const detail::cell_ptr& actor, const wire::tls_options& files,
-                                     tls_authentication role) {
+                                     tls_authentication role, wire::tls_versions versions) {
   if (actor->home().has_virtual_time()) return nullptr;
-  const auto report = [actor, role](const wire::tls_context& in_use,
-                                    const std::vector<std::string>& remarks) {
+  const auto report = [actor](const wire::tls_context& in_use,
+                              const std::vector<std::string>& remarks) {
     for (const std::string& remark : remarks) log_for(*actor, log_level::warning, remark);
-    if (role != tls_authentication::as_client)
-      wire::set_expiry(actor->home().metrics,
-                       {{"certificate", "listener"}, {"door", actor->path()}},
-                       in_use.certificate_expiry());
+    wire::set_expiry(actor->home().metrics, {{"certificate", "listener"}, {"door", actor->path()}},
+                     in_use.certificate_expiry());
   };
-  return std::make_shared<tls_source>(files, role, report);
+  return std::make_shared<tls_source>(files, role, versions, report);
+}
+
+/// Null without TLS, and in virtual time.
+std::shared_ptr<const wire::tls_context> outgoing_context(detail::cell& caller,
+                                                          const connect_options& o) {
+  detail::core& home = caller.home();
+  if (!uses_tls(o) || home.has_virtual_time()) return nullptr;
+  std::vector<std::string> remarks;
+  const auto context = detail::socket_registry::of(home).tls_contexts().get(
+      {o.tls_ca, o.tls_certificate, o.tls_key}, versions_of(o),
+      std::chrono::milliseconds{home.clock.now()}, remarks);
+  for (const std::string& remark : remarks) log_for(caller, log_level::warning, remark);
+  if (!context)
+    throw bad_result{error{errc::invalid, "cannot set up TLS for TCP", {}, context.error().why()}};
+  return *context;
 }
 
 detail::metric_series& open_gauge(detail::core& home, const std::string& listener) {
@@ -119,19 +142,19 @@ socket_profile::socket_profile(detail::cell& listener, const listener_options& o
                ? nullptr
                : open_tls(actor_, {o.tls_ca, o.tls_certificate, o.tls_key, false, o.tls_crl},
                           checks_clients ? tls_authentication::client_certificates
-                                         : tls_authentication::server_only)) {}
+                                         : tls_authentication::server_only,
+                          versions_of(o))) {}
 
 socket_profile::socket_profile(detail::cell& caller, const connect_options& o)
     : rules(rules_of(o)),
       actor_(&caller),
       open_(open_gauge(home(), listener_path)),
-      tls_(uses_tls(o) ? open_tls(actor_, {o.tls_ca, o.tls_certificate, o.tls_key},
-                                  tls_authentication::as_client)
-                       : nullptr) {}
+      outgoing_tls_(outgoing_context(caller, o)) {}
 
 std::unique_ptr<transport> socket_profile::secure(std::unique_ptr<transport> plain,
                                                   const std::string& host) const {
-  return tls_ ? tls_->secure(std::move(plain), host) : std::move(plain);
+  if (outgoing_tls_) return secure_outgoing(std::move(plain), outgoing_tls_, host);
+  return tls_ ? tls_->secure(std::move(plain)) : std::move(plain);
 }
 
 void socket_profile::report_close(close_reason why, std::string_view details,

@@ -13,6 +13,10 @@
 #include <string>
 #include <string_view>
 
+namespace coppice::wire {
+class tls_context;
+}
+
 namespace coppice::tcp {
 
 class tls_source;
@@ -30,7 +34,7 @@ class socket_profile {
   detail::core& home() const noexcept { return actor_->home(); }
   tick now() const noexcept { return home().clock.now(); }
   bool is_outgoing() const noexcept { return rules.is_outgoing; }
-  /// Adds TLS, if the options ask for it. See `tls_source::secure`.
+  /// Adds TLS, if the options ask for it. `host` is the server of an outgoing connection.
   std::unique_ptr<transport> secure(std::unique_ptr<transport> plain,
                                     const std::string& host) const;
 
@@ -53,6 +57,7 @@ class socket_profile {
   const detail::cell_ptr actor_;
   detail::metric_series& open_;
   const std::shared_ptr<tls_source> tls_;
+  const std::shared_ptr<const wire::tls_context> outgoing_tls_;
   std::array<std::atomic<tick>, close_reason_count> next_close_warning_{};
   std::atomic<tick> next_write_warning_{0};
 };

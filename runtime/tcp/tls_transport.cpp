@@ -15,42 +15,43 @@ using wire::tls_stream;
 
 class tls_transport final : public transport {
  public:
-  tls_transport(std::unique_ptr<transport> plain, std::shared_ptr<tls_source> source,
-                const std::string& host)
+  /// An accepted connection has a `source`, and an outgoing one has a `host`.
+  tls_transport(std::unique_ptr<transport> plain, std::shared_ptr<const wire::tls_context> context,
+                std::shared_ptr<tls_source> source, const std::string& host)
       : plain_(std::move(plain)),
         source_(std::move(source)),
-        tls_(source_->current({}), !host.empty(), host, tls_stream::usual_records_per_key,
+        tls_(std::move(context), !source_, host, tls_stream::usual_records_per_key,
              tls_stream::opening::silent) {
-    if (!host.empty()) tls_.handshake();
+    if (!source_) tls_.handshake();
   }
 
   status read(std::string& to) override {
     std::string ciphertext;
-    if (const status got = plain_->read(ciphertext); got != status::open) return got;
-    tls_.feed(std::as_bytes(std::span{ciphertext}));
-    if (!is_established_) {
-      const tls_stream::progress made = tls_.handshake();
-      if (made == tls_stream::progress::failed) return status::failed;
-      if (made == tls_stream::progress::more) return status::open;
-      is_established_ = true;
-    }
-    std::array<char, tls_stream::record_bytes> record;
-    std::ptrdiff_t count = 0;
-    while ((count = tls_.read(std::as_writable_bytes(std::span{record}))) > 0)
-      to.append(record.data(), static_cast<std::size_t>(count));
-    return count == 0 ? status::open : tls_.has_peer_finished() ? status::ended : status::failed;
+    const status got = plain_->read(ciphertext);
+    // Many peers omit close_notify, so only an end inside a record proves that data is missing.
+    if (got == status::ended && is_established_ && tls_.is_inside_record())
+      return fail("the TLS stream is truncated: the connection has ended inside a record");
+    if (got != status::open) return got;
+    const status decrypted = decrypt(ciphertext, to);
+    if (is_shut_down_) tls_.take_output();  // sending a response would fail with EPIPE
+    if (decrypted != status::failed) tls_.release_buffers();
+    return decrypted;
   }
   status write(std::string_view& bytes) override {
     for (;;) {
       if (const status sent = flush(); sent != status::open) return sent;
       if (bytes.empty() || has_unsent()) return status::open;
+      if (is_finishing_) return fail("the output has already ended");
       const std::string_view record = bytes.substr(0, tls_stream::record_bytes);
-      if (!tls_.write(std::as_bytes(std::span{record}))) return status::failed;
+      if (!tls_.write(std::as_bytes(std::span{record}))) return fail(tls_.why());
       bytes.remove_prefix(record.size());
     }
   }
   void finish() override {
-    if (is_established_) tls_.finish();
+    if (is_finishing_) return;
+    if (is_established_ && !failure_.empty()) return;  // the peer must not see a regular end
+    tls_.finish();
+    tls_.release_buffers();
     is_finishing_ = true;
     flush();
   }
@@ -60,18 +61,37 @@ class tls_transport final : public transport {
   void reset_on_close() override { plain_->reset_on_close(); }
   bool is_delivered() override { return !has_unsent() && plain_->is_delivered(); }
   std::string peer_address() const override { return plain_->peer_address(); }
-  std::string failure() const override {
-    return tls_.why().empty() || tls_.has_peer_finished() ? plain_->failure() : tls_.why();
-  }
+  std::string failure() const override { return failure_.empty() ? plain_->failure() : failure_; }
   bool is_established() const override { return is_established_; }
   bool has_unsent() const override { return !tls_.output().empty(); }
   std::string peer_name() const override { return tls_.peer(); }
   std::string recheck() override {
-    return tls_.recheck(source_->current(wire::credential_check_interval));
+    return source_ ? tls_.recheck(source_->current(wire::credential_check_interval)) : "";
   }
 
  private:
+  status decrypt(const std::string& ciphertext, std::string& to) {
+    tls_.feed(std::as_bytes(std::span{ciphertext}));
+    if (!is_established_) {
+      const tls_stream::progress made = tls_.handshake();
+      if (made == tls_stream::progress::more) return status::open;
+      if (made == tls_stream::progress::failed)
+        return fail(tls_.why() +
+                    (tls_.may_need_tls_1_2() ? "; for TLS 1.2, set `tls_allow_1_2`" : ""));
+      is_established_ = true;
+    }
+    std::array<char, tls_stream::record_bytes> record;
+    std::ptrdiff_t count = 0;
+    while ((count = tls_.read(std::as_writable_bytes(std::span{record}))) > 0)
+      to.append(record.data(), static_cast<std::size_t>(count));
+    return count == 0 ? status::open : tls_.has_peer_finished() ? status::ended : fail(tls_.why());
+  }
+  status fail(std::string why) {
+    failure_ = std::move(why);
+    return status::failed;
+  }
   status flush() {
+    if (is_shut_down_) return status::open;
     const std::span<const std::byte> output = tls_.output();
     std::string_view rest{reinterpret_cast<const char*>(output.data()), output.size()};
     const status sent = plain_->write(rest);
@@ -79,22 +99,30 @@ class tls_transport final : public transport {
     if (has_unsent()) return sent;
     tls_.take_output();  // an idle connection keeps no buffer
     if (is_finishing_) plain_->finish();
+    is_shut_down_ = is_finishing_;
     return sent;
   }
 
   const std::unique_ptr<transport> plain_;
   const std::shared_ptr<tls_source> source_;
   tls_stream tls_;
-  bool is_established_ = false, is_finishing_ = false;
+  std::string failure_;  ///< empty: only `plain_` can have failed
+  bool is_established_ = false, is_finishing_ = false, is_shut_down_ = false;
 };
 
 }  // namespace
 
+std::unique_ptr<transport> secure_outgoing(std::unique_ptr<transport> plain,
+                                           std::shared_ptr<const wire::tls_context> context,
+                                           const std::string& host) {
+  return std::make_unique<tls_transport>(std::move(plain), std::move(context), nullptr, host);
+}
+
 tls_source::tls_source(const wire::tls_options& files, wire::tls_authentication role,
-                       reporter report)
+                       wire::tls_versions versions, reporter report)
     : options_{.cluster = {}, .node = {}, .tls = files},
       report_(std::move(report)),
-      files_(options_, role) {
+      files_(options_, role, versions) {
   std::vector<std::string> remarks;
   if (const auto usable = files_.open(remarks); !usable)
     throw bad_result{error{errc::invalid, "cannot set up TLS for TCP", {}, usable.error().why()}};
@@ -102,9 +130,8 @@ tls_source::tls_source(const wire::tls_options& files, wire::tls_authentication 
   report_(*context_, remarks);
 }
 
-std::unique_ptr<transport> tls_source::secure(std::unique_ptr<transport> plain,
-                                              const std::string& host) {
-  return std::make_unique<tls_transport>(std::move(plain), shared_from_this(), host);
+std::unique_ptr<transport> tls_source::secure(std::unique_ptr<transport> plain) {
+  return std::make_unique<tls_transport>(std::move(plain), current({}), shared_from_this(), "");
 }
 
 std::shared_ptr<const wire::tls_context> tls_source::current(std::chrono::seconds max_age) {

@@ -13,17 +13,22 @@
 
 namespace coppice::tcp {
 
-/// The TLS files of a listener or an outgoing connection. Thread-safe.
+/// Starts the handshake with a server, which needs a certificate for `host`.
+std::unique_ptr<transport> secure_outgoing(std::unique_ptr<transport> plain,
+                                           std::shared_ptr<const wire::tls_context> context,
+                                           const std::string& host);
+
+/// The TLS files of a listener. Thread-safe.
 class tls_source : public std::enable_shared_from_this<tls_source> {
  public:
   /// Gets the files in use, and what an operator should know about them.
   using reporter = std::function<void(const wire::tls_context&, const std::vector<std::string>&)>;
 
   /// Throws `bad_result` if the files cannot be used.
-  tls_source(const wire::tls_options& files, wire::tls_authentication role, reporter report);
+  tls_source(const wire::tls_options& files, wire::tls_authentication role,
+             wire::tls_versions versions, reporter report);
 
-  /// `host`: the server that an outgoing connection expects.
-  std::unique_ptr<transport> secure(std::unique_ptr<transport> plain, const std::string& host);
+  std::unique_ptr<transport> secure(std::unique_ptr<transport> plain);
   /// The files as they were at most `max_age` ago.
   std::shared_ptr<const wire::tls_context> current(std::chrono::seconds max_age);
 

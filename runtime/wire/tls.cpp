@@ -76,21 +76,43 @@ std::string alert_text(int alert) {
     case SSL_AD_BAD_CERTIFICATE:
       return "it refused our certificate: not yet valid by its clock, or bad in itself";
     case SSL_AD_CERTIFICATE_REQUIRED: return "it demands a certificate and was shown none";
-    case SSL_AD_PROTOCOL_VERSION: return "it does not speak TLS 1.3";
     default:
       return std::string{"it ended TLS with the alert '"} + SSL_alert_desc_string_long(alert) + "'";
   }
 }
 
-std::string error_text(unsigned long code) {
+bool is_version_mismatch(int reason) {
+  return reason == SSL_R_UNSUPPORTED_PROTOCOL || reason == SSL_R_WRONG_VERSION_NUMBER ||
+         reason == SSL_R_VERSION_TOO_LOW || reason == SSL_R_TLSV1_ALERT_PROTOCOL_VERSION;
+}
+
+/// Null if the reason means the same as between nodes.
+const char* text_outside_cluster(int reason) {
+  switch (reason) {
+    case SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
+      return "it refused our certificate with the alert 'certificate unknown'";
+    case SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE:
+      return "it refused our certificate with the alert 'unsupported certificate'";
+    case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
+      return "it ended TLS with the alert 'handshake failure': it may need a client certificate or "
+             "another cipher";
+    case SSL_R_NO_SHARED_CIPHER:
+      return "no shared cipher: it must offer ECDHE with AES-GCM or ChaCha20-Poly1305, for the key "
+             "type of our certificate";
+    default: return nullptr;
+  }
+}
+
+std::string error_text(unsigned long code, bool is_between_nodes, bool allows_1_2) {
   const int reason = ERR_GET_REASON(code);
   if (ERR_GET_LIB(code) == ERR_LIB_SSL) {
+    if (is_version_mismatch(reason))
+      return allows_1_2 ? "it does not speak TLS 1.2 or 1.3" : "it does not speak TLS 1.3";
+    if (const char* const text = text_outside_cluster(reason); text && !is_between_nodes)
+      return text;
     if (reason >= SSL_AD_REASON_OFFSET && reason < SSL_AD_REASON_OFFSET + 256)
       return alert_text(reason - SSL_AD_REASON_OFFSET);
     if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) return "it showed no certificate";
-    if (reason == SSL_R_UNSUPPORTED_PROTOCOL || reason == SSL_R_WRONG_VERSION_NUMBER ||
-        reason == SSL_R_VERSION_TOO_LOW)
-      return "it does not speak TLS 1.3";
   }
   const char* const words = ERR_reason_error_string(code);
   return std::string{"it sent invalid TLS data: "} + (words ? words : "no reason given");
@@ -195,11 +217,14 @@ tls_stream::tls_stream(std::shared_ptr<const tls_context> context, bool outgoing
 }
 
 void tls_stream::expect_host() {
-  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), expected_.c_str()) == 1) return;
-  detail::require(SSL_set1_host(ssl_.get(), expected_.c_str()) == 1,
+  // Certificates contain neither the zone of an IPv6 address nor the final dot of a name.
+  std::string host = expected_;
+  if (host.size() > 1 && host.back() == '.') host.pop_back();  // an empty name disables the check
+  const std::string address = host.substr(0, host.find('%', host.find(':')));
+  if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl_.get()), address.c_str()) == 1) return;
+  detail::require(SSL_set1_host(ssl_.get(), host.c_str()) == 1,
                   "OpenSSL has no memory for a host name");
-  SSL_ctrl(ssl_.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
-           const_cast<char*>(expected_.c_str()));
+  SSL_ctrl(ssl_.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, host.data());
 }
 
 std::string tls_stream::judge(const X509* certificate) {
@@ -251,7 +276,14 @@ std::string tls_stream::failure(int result) {
   has_peer_finished_ = kind == SSL_ERROR_ZERO_RETURN;
   if (has_peer_finished_) return "it closed the connection";
   if (output().size() > most_output) return "it does not read TLS responses";
-  return code == 0 ? "its TLS broke off" : error_text(code);
+  if (code == 0) return "its TLS broke off";
+  const bool allows_1_2 = SSL_get_min_proto_version(ssl_.get()) == TLS1_2_VERSION;
+  // A server that predates TLS 1.3 ignores the offered versions, and finds no cipher that it knows.
+  const int reason = ERR_GET_REASON(code);
+  may_need_tls_1_2_ =
+      !allows_1_2 && !SSL_get_pending_cipher(ssl_.get()) &&
+      (is_version_mismatch(reason) || reason == SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE);
+  return error_text(code, is_between_nodes(), allows_1_2);
 }
 
 bool tls_stream::looks_like_tls() {
@@ -293,10 +325,34 @@ std::ptrdiff_t tls_stream::read(std::span<std::byte> into) {
   return -1;
 }
 
+bool tls_stream::is_inside_record() const noexcept {
+  // After exactly a record's header, no bytes are pending, but the state is "read body".
+  return !used_up() || std::strcmp(SSL_rstate_string(ssl_.get()), "RB") == 0;
+}
+
+void tls_stream::release_buffers() noexcept {
+  // Older releases of OpenSSL 3 would free the buffer of an unfinished record, and use it later.
+  if (SSL_is_init_finished(ssl_.get()) == 1 && !is_inside_record()) SSL_free_buffers(ssl_.get());
+}
+
+/// False if the key may encrypt no more and cannot be changed.
+bool tls_stream::count_key_use(std::size_t bytes) {
+  if (SSL_version(ssl_.get()) == TLS1_2_VERSION) {
+    constexpr std::size_t overhead = 32;  // a record's last, partial block and that for its tag
+    encrypted_bytes_ += bytes + overhead;
+    return encrypted_bytes_ / record_bytes < records_per_key_;
+  }
+  if (++records_ % records_per_key_ == 0) SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED);
+  return true;
+}
+
 bool tls_stream::write(std::span<const std::byte> plain) {
   detail::require(plain.size() <= record_bytes, "more than one TLS record was to be written");
   forget_older_errors();
-  if (++records_ % records_per_key_ == 0) SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED);
+  if (!count_key_use(plain.size())) {
+    failed("TLS 1.2 cannot safely encrypt more data on one connection; reconnect, or use TLS 1.3");
+    return false;
+  }
   const int wrote = SSL_write(ssl_.get(), plain.data(), static_cast<int>(plain.size()));
   if (wrote == static_cast<int>(plain.size())) return true;
   failed(failure(wrote));

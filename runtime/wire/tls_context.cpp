@@ -4,6 +4,7 @@
 #include <coppice/runtime/wire/handshake.hpp>
 #include <coppice/runtime/wire/tls_context_private.hpp>
 #include <coppice/runtime/wire/tls_expiry_private.hpp>
+#include <coppice/runtime/wire/tls_system_trust_private.hpp>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -51,15 +52,27 @@ std::time_t earliest_expiry(const std::vector<certificate_ptr>& all) {
   return earliest;
 }
 
-/// Returns the earliest expiry in the file.
-result<std::time_t> trust(SSL_CTX* context, const std::string& path) {
+/// Allows only forward-secret AEAD ciphers, whatever the system's openssl.cnf has set.
+bool allow_tls_1_2(SSL_CTX* context) {
+  SSL_CTX_clear_options(context, SSL_OP_NO_TLSv1_2);
+  // A renegotiation could change the peer's certificate, and a ticket would skip its check.
+  SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION);
+  return SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION) == 1 &&
+         SSL_CTX_set_cipher_list(context,
+                                 "ECDHE-ECDSA-AES128-GCM-SHA256:ECDHE-RSA-AES128-GCM-SHA256:"
+                                 "ECDHE-ECDSA-AES256-GCM-SHA384:ECDHE-RSA-AES256-GCM-SHA384:"
+                                 "ECDHE-ECDSA-CHACHA20-POLY1305:ECDHE-RSA-CHACHA20-POLY1305") == 1;
+}
+
+/// Returns the earliest expiry in the file. A client may also trust a server's own certificate.
+result<std::time_t> trust(SSL_CTX* context, const std::string& path, bool is_client) {
   const auto authorities = certificates_in(path);
   if (!authorities) return authorities.error();
   X509_STORE* const store = SSL_CTX_get_cert_store(context);
   // An authority below another one is trusted for itself: the one above may have more below it.
   X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
   for (const certificate_ptr& one : *authorities) {
-    if (X509_check_ca(one.get()) == 0)
+    if (!is_client && X509_check_ca(one.get()) == 0)
       return unusable(path + " holds a certificate that is not an authority's");
     if (X509_STORE_add_cert(store, one.get()) != 1)
       return unusable(path + " cannot be used: " + openssl_error());
@@ -179,13 +192,17 @@ void look_at(const std::string& path, std::string& look) {
 }
 
 std::string look_of(const tls_options& files) {
-  std::string look;
-  for (const std::string* path : {&files.ca, &files.certificate, &files.key}) look_at(*path, look);
-  if (!files.crl.empty()) look_at(files.crl, look);
-  return look;
+  return stamp_of({files.ca, files.certificate, files.key, files.crl});
 }
 
 }  // namespace
+
+std::string stamp_of(const std::vector<std::string>& paths) {
+  std::string stamp;
+  for (const std::string& path : paths)
+    if (!path.empty()) look_at(path, stamp);
+  return stamp;
+}
 
 bool for_both_sides(const X509* certificate) noexcept {
   // OpenSSL computes this on first use and does not call it const.
@@ -246,7 +263,9 @@ result<std::string> node_named_by(const X509* certificate, std::string_view clus
 
 result<std::shared_ptr<const tls_context>> tls_context::load(const socket_options& options,
                                                              std::vector<std::string>& remarks,
-                                                             tls_authentication authentication) {
+                                                             tls_authentication authentication,
+                                                             tls_versions versions,
+                                                             const tls_context* authorities) {
   ERR_clear_error();
   auto made = std::make_shared<tls_context>();
   made->cluster_ = options.cluster;
@@ -260,20 +279,27 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const socket_option
       SSL_CTX_set_ciphersuites(context,
                                "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:"
                                "TLS_CHACHA20_POLY1305_SHA256") != 1 ||
-      SSL_CTX_set_num_tickets(context, 0) != 1)
+      SSL_CTX_set_num_tickets(context, 0) != 1 ||
+      (versions == tls_versions::from_1_2 && !allow_tls_1_2(context)))
     return unusable("TLS cannot be set up: " + openssl_error());
   SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-  SSL_CTX_set_max_cert_list(context, largest_chain_bytes);
+  // Other people's servers get OpenSSL's limit of 100 KiB, because some have very many names.
+  const bool is_client = authentication == tls_authentication::as_client;
+  if (!is_client) SSL_CTX_set_max_cert_list(context, largest_chain_bytes);
 
   const bool is_mutual = authentication == tls_authentication::mutual;
   if (!is_mutual) SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);  // most clients are idle
-  const bool has_ca = is_mutual || !options.tls.ca.empty();
-  const auto first_ca_expiry = has_ca ? trust(context, options.tls.ca) : result<std::time_t>{0};
-  if (!first_ca_expiry) return first_ca_expiry.error();
-  if (authentication == tls_authentication::as_client) {
-    if (!has_ca) SSL_CTX_set_default_verify_dir(context);
-    if (options.tls.certificate.empty()) return std::shared_ptr<const tls_context>{std::move(made)};
+  result<std::time_t> first_ca_expiry{0};
+  if (authorities) {
+    SSL_CTX_set1_cert_store(context, SSL_CTX_get_cert_store(authorities->get()));
+  } else if (is_mutual || !options.tls.ca.empty()) {
+    first_ca_expiry = trust(context, options.tls.ca, is_client);
+  } else if (is_client) {
+    if (auto done = trust_system(context, remarks); !done) return done.error();
   }
+  if (!first_ca_expiry) return first_ca_expiry.error();
+  if (is_client && options.tls.certificate.empty())
+    return std::shared_ptr<const tls_context>{std::move(made)};
   const auto own_expiry = use_certificate(context, options, authentication, remarks);
   if (!own_expiry) return own_expiry.error();
   made->certificate_expiry_ = *own_expiry;
@@ -294,7 +320,7 @@ result<std::shared_ptr<const tls_context>> tls_context::load(const socket_option
 
 result<void> tls_files::open(std::vector<std::string>& reports) {
   const std::string look = look_of(options_.tls);
-  auto loaded = tls_context::load(options_, reports, authentication_);
+  auto loaded = tls_context::load(options_, reports, authentication_, versions_);
   if (!loaded) return loaded.error();
   context_ = std::move(*loaded);
   in_use_ = look;
@@ -312,7 +338,7 @@ std::shared_ptr<const tls_context> tls_files::current(std::vector<std::string>& 
   std::string look = look_of(options_.tls);
   if (look == in_use_) return context_;
   std::vector<std::string> remarks;
-  auto loaded = tls_context::load(options_, remarks, authentication_);
+  auto loaded = tls_context::load(options_, remarks, authentication_, versions_);
   if (look_of(options_.tls) != look) return context_;  // the next call reads and reports them
   if (loaded && authentication_ != tls_authentication::mutual &&
       has_invalid_successor(*context_, **loaded))

@@ -36,14 +36,21 @@ enum class tls_authentication : std::uint8_t {
   as_client  ///< the server needs a certificate for its host; all files are optional
 };
 
+enum class tls_versions : std::uint8_t { only_1_3, from_1_2 };
+
+/// A text that changes when one of the files does: their sizes, times and inodes.
+std::string stamp_of(const std::vector<std::string>& paths);
+
 /// What a connection needs of the files, immutable and shared by the connections that use it.
 class tls_context {
  public:
   /// Reads the files. On failure the sentence says which file and why. `remarks` gets what an
-  /// operator should know although the files can be used.
+  /// operator should know although the files can be used. With `authorities`, the context shares
+  /// their trusted certificates instead of reading any.
   static result<std::shared_ptr<const tls_context>> load(
       const socket_options& options, std::vector<std::string>& remarks,
-      tls_authentication authentication = tls_authentication::mutual);
+      tls_authentication authentication = tls_authentication::mutual,
+      tls_versions versions = tls_versions::only_1_3, const tls_context* authorities = nullptr);
 
   SSL_CTX* get() const noexcept { return context_.get(); }
   tls_authentication authentication() const noexcept { return authentication_; }
@@ -68,8 +75,9 @@ class tls_context {
 class tls_files {
  public:
   explicit tls_files(const socket_options& options,
-                     tls_authentication authentication = tls_authentication::mutual)
-      : options_(options), authentication_(authentication) {}
+                     tls_authentication authentication = tls_authentication::mutual,
+                     tls_versions versions = tls_versions::only_1_3)
+      : options_(options), authentication_(authentication), versions_(versions) {}
 
   /// To be called first. Fails if the files cannot be used.
   result<void> open(std::vector<std::string>& reports);
@@ -82,6 +90,7 @@ class tls_files {
 
   const socket_options& options_;
   const tls_authentication authentication_;
+  const tls_versions versions_;
   std::shared_ptr<const tls_context> context_;
   std::string in_use_, reported_;  // how the files looked
 };

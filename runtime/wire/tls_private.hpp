@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-/// TLS 1.3 as a transformation of bytes: no sockets in here.
+/// TLS as a transformation of bytes: no sockets in here.
 namespace coppice::wire {
 
 /// One side of one connection. Ciphertext from the peer is fed, ciphertext for the peer is taken
@@ -26,7 +26,8 @@ class tls_stream {
 
   /// `expected`: the only node that is accepted, empty for any of the cluster; with `as_client`,
   /// the host. `records_per_key`: so many records are written before the key is changed; AES-GCM
-  /// allows 2^24.5 of full size.
+  /// allows 2^24.5 of full size. TLS 1.2 cannot change its key, so `write` fails after the bytes
+  /// of that many full records.
   tls_stream(std::shared_ptr<const tls_context> context, bool outgoing, std::string expected,
              std::uint64_t records_per_key = usual_records_per_key, opening how = opening::told);
   tls_stream(const tls_stream&) = delete;
@@ -47,11 +48,15 @@ class tls_stream {
 
   /// Nothing of what was fed is left: to ask `read` once more would only take time.
   bool used_up() const noexcept { return input_.empty() && SSL_has_pending(ssl_.get()) == 0; }
+  /// Whether only a part of a record has arrived. Valid after `read` has returned 0.
+  bool is_inside_record() const noexcept;
+  /// Frees OpenSSL's record buffers, unless they are in use.
+  void release_buffers() noexcept;
 
   static constexpr std::size_t record_bytes = std::size_t{16} * 1024;
   /// Makes one record of at most `record_bytes`. False: the stream has broken, see `why`.
   bool write(std::span<const std::byte> plain);
-  /// Tells the peer that nothing more will come.
+  /// Tells the peer that nothing more will come. `read` keeps working.
   void finish();
 
   std::span<const std::byte> output() const noexcept {
@@ -63,6 +68,8 @@ class tls_stream {
 
   /// Whether `read` has ended because the peer has finished, rather than failed.
   bool has_peer_finished() const noexcept { return has_peer_finished_; }
+  /// Whether the handshake has failed as it does with a peer that needs TLS 1.2 to be allowed.
+  bool may_need_tls_1_2() const noexcept { return may_need_tls_1_2_; }
   /// Node name in the peer's certificate, or outside a cluster `name_in` it, when the handshake is
   /// done.
   const std::string& peer() const noexcept { return peer_; }
@@ -78,6 +85,7 @@ class tls_stream {
   progress settle();
   bool looks_like_tls();
   void expect_host();
+  bool count_key_use(std::size_t bytes);
   bool is_between_nodes() const noexcept {
     return context_->authentication() == tls_authentication::mutual;
   }
@@ -95,8 +103,8 @@ class tls_stream {
   std::span<const std::byte> input_;
   std::vector<std::byte> output_;
   std::size_t output_sent_ = 0;
-  std::uint64_t records_ = 0;
-  bool heard_ = false, finished_ = false, has_peer_finished_ = false;
+  std::uint64_t records_ = 0, encrypted_bytes_ = 0;
+  bool heard_ = false, finished_ = false, has_peer_finished_ = false, may_need_tls_1_2_ = false;
   std::string peer_, refusal_, why_;
 };
 

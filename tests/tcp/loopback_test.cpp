@@ -7,6 +7,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/base/unique_fd_private.hpp>
+#include <coppice/runtime/http/http.hpp>
 #include <coppice/runtime/wire/address_private.hpp>
 #include <coppice/runtime/wire/certificates.hpp>
 #include <coppice/runtime/wire/openssl_private.hpp>
@@ -39,11 +40,12 @@ struct certificates : scratch {
     revoke("eve.crt");
   }
   void revoke(const char* file) const { wire::revoke_certificates(path, {path / file}).value(); }
-  tcp::listener_options for_listener() const {
+  tcp::listener_options for_listener(bool allows_1_2 = false) const {
     return {.tls_certificate = path / "server.crt",
             .tls_key = path / "server.key",
             .tls_ca = path / "ca.crt",
-            .tls_crl = path / "ca.crl"};
+            .tls_crl = path / "ca.crl",
+            .tls_allow_1_2 = allows_1_2};
   }
 };
 
@@ -75,7 +77,7 @@ class blocking_client {
  public:
   /// With `files`, it uses TLS, and the certificate of `device` unless that is empty.
   explicit blocking_client(const std::string& address, const certificates* files = nullptr,
-                           const std::string& device = "ann") {
+                           const std::string& device = "ann", int version = TLS1_3_VERSION) {
     std::signal(SIGPIPE, SIG_IGN);
     const auto to = wire::look_up(wire::parse_place(address).value(), true).value().front();
     socket_.reset(::socket(to.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
@@ -91,7 +93,9 @@ class blocking_client {
                               SSL_FILETYPE_PEM);
     }
     SSL_set_fd(tls_.get(), socket_.get());
-    REQUIRE(SSL_connect(tls_.get()) == 1);
+    SSL_set_max_proto_version(tls_.get(), version);
+    // Only with TLS 1.2 does a client learn of a refusal during its handshake.
+    REQUIRE((SSL_connect(tls_.get()) == 1 || version == TLS1_2_VERSION));
   }
 
   void write(const std::string& bytes) {
@@ -117,6 +121,10 @@ class blocking_client {
     if (tls_) SSL_shutdown(tls_.get());
     else ::shutdown(socket_.get(), SHUT_WR);
   }
+  void end_inside_record() {
+    ::send(socket_.get(), "\x17\x03\x03\x01\x01part", 9, 0);
+    ::shutdown(socket_.get(), SHUT_WR);
+  }
   void reset() {
     const linger at_once{1, 0};
     ::setsockopt(socket_.get(), SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
@@ -127,6 +135,21 @@ class blocking_client {
   coppice::unique_fd socket_;
   wire::ssl_ptr tls_;
 };
+
+void greet_with_tls_1_2(int listening, const certificates& files) {
+  std::signal(SIGPIPE, SIG_IGN);
+  const timeval limit{60, 0};
+  ::setsockopt(listening, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+  const coppice::unique_fd peer{::accept4(listening, nullptr, nullptr, SOCK_CLOEXEC)};
+  const wire::ssl_ptr tls{SSL_new(wire::ssl_context_ptr{SSL_CTX_new(TLS_server_method())}.get())};
+  SSL_use_certificate_file(tls.get(), (files.path / "server.crt").c_str(), SSL_FILETYPE_PEM);
+  SSL_use_PrivateKey_file(tls.get(), (files.path / "server.key").c_str(), SSL_FILETYPE_PEM);
+  SSL_set_max_proto_version(tls.get(), TLS1_2_VERSION);
+  SSL_set_fd(tls.get(), peer.get());
+  char first = 0;
+  if (SSL_accept(tls.get()) == 1 && SSL_read(tls.get(), &first, 1) == 1)
+    SSL_write(tls.get(), "welcome\n", 8);
+}
 
 }  // namespace
 
@@ -164,19 +187,48 @@ TEST_CASE("real connections get all their replies, however they end") {
 }
 
 TEST_CASE("only clients with a valid certificate get an actor") {
+  int version = TLS1_3_VERSION;
+  SUBCASE("TLS 1.3") {}
+  SUBCASE("TLS 1.2") { version = TLS1_2_VERSION; }
   const certificates files, foreign;
-  line_server s{files.for_listener()};
+  line_server s{files.for_listener(version == TLS1_2_VERSION)};
   const blocking_client stalled{s.address};
-  blocking_client ann{s.address, &files}, bob{s.address, &files, "bob"};
+  blocking_client ann{s.address, &files, "ann", version}, bob{s.address, &files, "bob", version};
   CHECK(ann.ask("who").starts_with("ann@127.0.0.1:"));
-  CHECK(blocking_client{s.address, &files, ""}.ask("ping").empty());
-  CHECK(blocking_client{s.address, &files, "eve"}.ask("ping").empty());
-  CHECK(blocking_client{s.address, &foreign}.ask("ping").empty());
+  CHECK(blocking_client{s.address, &files, "", version}.ask("ping").empty());
+  CHECK(blocking_client{s.address, &files, "eve", version}.ask("ping").empty());
+  CHECK(blocking_client{s.address, &foreign, "ann", version}.ask("ping").empty());
   CHECK(blocking_client{s.address}.ask("ping") != "ping\n");
 
   files.revoke("ann.crt");
   CHECK(eventually_equals([&] { return s.closes.text(); }, "revoked"));
   CHECK(bob.ask("ping") == "ping\n");
+  CHECK(blocking_client{s.address, &files, "bob", TLS1_2_VERSION}.ask("ping").empty() ==
+        (version == TLS1_3_VERSION));
+}
+
+TEST_CASE("a connection that ends inside a TLS record is broken") {
+  const certificates files;
+  line_server s{files.for_listener()};
+  blocking_client peer{s.address, &files};
+  CHECK(peer.ask("ping") == "ping\n");
+  peer.end_inside_record();
+  CHECK(eventually_equals([&] { return s.closes.text(); }, "broken"));
+}
+
+TEST_CASE("an HTTP server refuses TLS 1.2, although a listener allows it with the same files") {
+  const certificates files;
+  coppice::http::server site{
+      {.for_anyone = true,
+       .tls_certificate = files.path / "server.crt",
+       .tls_key = files.path / "server.key"},
+      [](const coppice::http::request&) { return coppice::http::response{}; }};
+  REQUIRE(site.start());
+  const line_server beside{files.for_listener(true)};
+  for (const int version : {TLS1_2_VERSION, TLS1_3_VERSION})
+    CHECK(
+        blocking_client{site.address(), &files, "", version}.ask("GET / HTTP/1.0\r\n\r").empty() ==
+        (version == TLS1_2_VERSION));
 }
 
 TEST_CASE("an outgoing connection verifies its server") {
@@ -201,6 +253,19 @@ TEST_CASE("an outgoing connection verifies its server") {
                  "bob@127.0.0.1:"));
   CHECK(leads_to({.address = s.address, .tls = true}, "its certificate is refused"));
   CHECK(leads_to({.address = misnamed.address, .tls_ca = ca}, "IP address mismatch"));
+
+  INFO("a server that has only TLS 1.2");
+  const wire::bio_ptr port{BIO_new_accept("127.0.0.1:0")};
+  REQUIRE(BIO_do_accept(port.get()) == 1);
+  const int listening = static_cast<int>(BIO_get_fd(port.get(), nullptr));
+  const std::string old = wire::to_string(wire::own_address(listening));
+  const auto serving = std::async(std::launch::async, [&] {
+    for (int i = 0; i < 3; ++i) greet_with_tls_1_2(listening, files);
+  });
+  CHECK(leads_to({.address = old, .tls_ca = ca}, "set `tls_allow_1_2`"));
+  CHECK(leads_to({.address = old, .tls_allow_1_2 = true},
+                 (old + ": its certificate is refused").c_str()));
+  CHECK(leads_to({.address = old, .tls_ca = ca, .tls_allow_1_2 = true}, "welcome"));
 }
 
 TEST_CASE("a listener raises the limit on descriptors before the process runs out of them") {
