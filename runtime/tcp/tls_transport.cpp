@@ -28,6 +28,9 @@ class tls_transport final : public transport {
   status read(std::string& to) override {
     std::string ciphertext;
     const status got = plain_->read(ciphertext);
+    // A health check may end with a reset. An invalid PROXY header is still a failure.
+    if (got == status::failed && source_ && !is_established_ && plain_->is_established())
+      return status::ended;
     // Many peers omit close_notify, so only an end inside a record proves that data is missing.
     if (got == status::ended && is_established_ && tls_.is_inside_record())
       return fail("the TLS stream is truncated: the connection has ended inside a record");

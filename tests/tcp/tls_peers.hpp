@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include "../wire/odd_certificates.hpp"
 #include "scratch.hpp"
+#include "wire/odd_certificates.hpp"
 
 #include <coppice/runtime/tcp/memory_network_private.hpp>
 #include <coppice/runtime/tcp/tls_transport_private.hpp>

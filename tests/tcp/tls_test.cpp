@@ -165,6 +165,15 @@ TEST_CASE("a stream without close_notify may end between records, but not inside
     });
 }
 
+TEST_CASE("a client's reset before the handshake is no failure") {
+  const credentials files;
+  connection c{files.of()};
+  c.listen(files.of());
+  c.cable->reset_on_close();
+  c.cable.reset();
+  CHECK(c.ours->read(c.we_got) == status::ended);
+}
+
 TEST_CASE("a TLS transport reads after it has finished, and sends nothing more") {
   for_each_connection([](connection& c) {
     const std::string request(std::size_t{64} * 1024, 'q');
@@ -221,6 +230,7 @@ TEST_CASE("a TLS transport writes after the peer's close_notify") {
 }
 
 TEST_CASE("an idle TLS connection keeps no record buffer") {
+  const system_policy policy{"Groups=P-256\n"};  // a post-quantum key is almost as large
   const credentials files;
   const context_ptr context = client_context(files.trusting());
   for (const int version : {TLS1_2_VERSION, TLS1_3_VERSION}) {
