@@ -37,8 +37,10 @@ struct connect_options {
   bool tls = false;
   /// The client's certificate and key, if the server requires them.
   std::string tls_certificate{}, tls_key{};
-  /// The authorities to trust instead of the system's.
+  /// The authorities to trust instead of the system's, or the server's own certificate.
   std::string tls_ca{};
+  /// Also offers TLS 1.2, with forward-secret AEAD ciphers only. Implies `tls`.
+  bool tls_allow_1_2 = false;
   frame_finder find_frame{};
 };
 

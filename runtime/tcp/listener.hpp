@@ -56,6 +56,8 @@ struct listener_options {
   /// If set, each client needs a certificate from one of these authorities that is not in the
   /// revocation list. Changes also apply to open connections.
   std::string tls_ca{}, tls_crl{};
+  /// Also serves TLS 1.2, with forward-secret AEAD ciphers only.
+  bool tls_allow_1_2 = false;
   /// Instead of `length_bytes` or `delimiter`. The actor gets whole frames, and `write` adds
   /// nothing.
   frame_finder find_frame{};

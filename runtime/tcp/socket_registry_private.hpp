@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/tcp/socket_core_private.hpp>
+#include <coppice/runtime/wire/tls_client_cache_private.hpp>
 
 #include <atomic>
 #include <cstdint>
@@ -21,6 +22,7 @@ class socket_registry {
   ~socket_registry() { close_all(); }
 
   tcp::network& network() noexcept { return *network_; }
+  coppice::wire::tls_client_cache& tls_contexts() noexcept { return tls_contexts_; }
   /// Accepts `tcp::connect_request`.
   cell& service() noexcept { return *service_; }
   tcp::socket_ptr open(std::shared_ptr<tcp::socket_profile> profile,
@@ -38,6 +40,7 @@ class socket_registry {
   std::mutex start_mutex_;
   core* home_ = nullptr;
   cell_ptr service_;
+  coppice::wire::tls_client_cache tls_contexts_;
   std::unique_ptr<tcp::network> network_;
   drain_board::registration following_;
   std::atomic<std::uint64_t> last_number_{0};
