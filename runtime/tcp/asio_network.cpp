@@ -33,6 +33,58 @@ namespace {
 namespace asio = boost::asio;
 using std::chrono::milliseconds;
 
+/// How many of `limit` descriptors are left to the rest of the node.
+rlim_t descriptor_reserve(rlim_t limit) { return std::min<rlim_t>(limit / 4, 2'048); }
+
+/// The kernel assigns the lowest free number, so all lower ones are in use. The soft limit is
+/// raised only when connections need it, because a program may rely on it for `select`.
+bool is_reserved_descriptor(int descriptor) {
+  rlimit limit{};
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return false;
+  const auto is_reserved = [number = static_cast<rlim_t>(descriptor)](rlim_t of) {
+    return number >= of - descriptor_reserve(of);
+  };
+  if (!is_reserved(limit.rlim_cur)) return false;
+  limit.rlim_cur = std::min(2 * limit.rlim_cur, limit.rlim_max);
+  return ::setrlimit(RLIMIT_NOFILE, &limit) != 0 || is_reserved(limit.rlim_cur);
+}
+
+/// Each lookup needs a descriptor too, so together they get at most half of the reserve.
+wire::lookup_queue::limits lookup_limits() {
+  rlimit limit{};
+  ::getrlimit(RLIMIT_NOFILE, &limit);
+  const std::size_t all = std::clamp<rlim_t>(descriptor_reserve(limit.rlim_cur) / 2, 16, 128);
+  return {.answered = all, .unknown = all * 3 / 4, .unanswered = all / 2};
+}
+
+/// Alternates between IPv6 and IPv4, so that a broken family does not use up the dial's time. The
+/// resolver's order holds within each family.
+void interleave_families(std::vector<wire::socket_address>& addresses) {
+  for (auto at = addresses.begin(); at != addresses.end(); ++at) {
+    const auto other = std::find_if(at, addresses.end(), [at](const wire::socket_address& x) {
+      return x.family() != at->family();
+    });
+    if (other == addresses.end()) return;
+    std::rotate(at + 1, other, other + 1);
+  }
+}
+
+wire::dial_options options_for_any_server(const resolver& resolve) {
+  wire::dial_options options{
+      .lookups = lookup_limits(), .queues_lookups = true, .max_addresses = 32};
+  options.resolve = [ask = resolve ? resolve : options.resolve](const wire::place& where) {
+    auto found = ask(where);
+    if (found) interleave_families(*found);
+    return found;
+  };
+  options.admit = [](int descriptor) -> result<void> {
+    if (!is_reserved_descriptor(descriptor)) return {};
+    return error{errc::limit,
+                 "too few file descriptors are left; raise `ulimit -Hn` or LimitNOFILE"};
+  };
+  return options;
+}
+
 class asio_transport final : public transport {
  public:
   asio_transport(asio::io_context& io, int descriptor, std::string peer)
@@ -41,9 +93,14 @@ class asio_transport final : public transport {
     stream_.assign(descriptor, failed);
     if (failed) ::close(descriptor);  // the first read fails
     set(IPPROTO_TCP, TCP_NODELAY, 1);
-    // Without an idle timeout, only these find a peer that has vanished.
+    // Otherwise the kernel takes megabytes for a stalled peer, which no limit of ours counts.
+    set(IPPROTO_TCP, TCP_NOTSENT_LOWAT, 128 * 1'024);
+    // Without an idle timeout, only these find a peer that has vanished. They also keep a quiet
+    // connection in the tables of load balancers, which drop it after a few minutes.
     set(SOL_SOCKET, SO_KEEPALIVE, 1);
-    set(IPPROTO_TCP, TCP_KEEPIDLE, 600);
+    set(IPPROTO_TCP, TCP_KEEPIDLE, 60);
+    set(IPPROTO_TCP, TCP_KEEPINTVL, 15);
+    set(IPPROTO_TCP, TCP_KEEPCNT, 8);
   }
 
   status read(std::string& to) override {
@@ -74,18 +131,8 @@ class asio_transport final : public transport {
   }
   std::string peer_address() const override { return peer_; }
   std::string failure() const override { return std::generic_category().message(error_); }
-
-  /// The kernel assigns the lowest free number, so all lower ones are in use. The soft limit is
-  /// raised only when connections need it, because a program may rely on it for `select`.
   bool uses_reserved_descriptor() override {
-    rlimit limit{};
-    if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return false;
-    const auto is_reserved = [number = static_cast<rlim_t>(stream_.native_handle())](rlim_t of) {
-      return number >= of - std::min<rlim_t>(of / 4, 2'048);
-    };
-    if (!is_reserved(limit.rlim_cur)) return false;
-    limit.rlim_cur = std::min(2 * limit.rlim_cur, limit.rlim_max);
-    return ::setrlimit(RLIMIT_NOFILE, &limit) != 0 || is_reserved(limit.rlim_cur);
+    return is_reserved_descriptor(stream_.native_handle());
   }
 
  private:
@@ -132,7 +179,9 @@ class asio_port final : public network::port {
 
 class asio_network final : public network {
  public:
-  explicit asio_network(detail::core& home) : thread_([this, &home] { run(home); }) {}
+  asio_network(detail::core& home, const resolver& resolve)
+      : dialler_(io_, dial_events(), options_for_any_server(resolve)),
+        thread_([this, &home] { run(home); }) {}
   ~asio_network() override { asio_network::stop(); }
 
   result<std::unique_ptr<port>> listen(const std::string& address, port_events to) override {
@@ -147,8 +196,8 @@ class asio_network final : public network {
     asio::post(io_, [this, address, timeout, then] {
       const std::string id = std::to_string(++last_dial_);
       dials_.emplace(id, then);
+      if (dialler_.idle()) watch_dials();
       dialler_.dial(id, address, timeout);
-      if (dials_.size() == 1) watch_dials();
     });
   }
   void stop() override {
@@ -188,7 +237,7 @@ class asio_network final : public network {
   }
 
   asio::io_context io_{1};
-  wire::dialler dialler_{io_, dial_events()};
+  wire::dialler dialler_;
   asio::steady_timer dial_timer_{io_};
   std::map<std::string, dial_handler> dials_;
   std::uint64_t last_dial_ = 0;
@@ -197,8 +246,8 @@ class asio_network final : public network {
 
 }  // namespace
 
-std::unique_ptr<network> make_asio_network(detail::core& home) {
-  return std::make_unique<asio_network>(home);
+std::unique_ptr<network> make_asio_network(detail::core& home, const resolver& resolve) {
+  return std::make_unique<asio_network>(home, resolve);
 }
 
 }  // namespace coppice::tcp

@@ -3,12 +3,18 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/tcp/transport_private.hpp>
+#include <coppice/runtime/wire/address_private.hpp>
 
+#include <functional>
 #include <memory>
+#include <vector>
 
 namespace coppice::tcp {
 
-/// Starts the thread `coppice-tcp`.
-std::unique_ptr<network> make_asio_network(detail::core& home);
+/// See `wire::dial_options::resolve`.
+using resolver = std::function<result<std::vector<wire::socket_address>>(const wire::place&)>;
+
+/// Starts the thread `coppice-tcp`. Without `resolve`, dials use the system's resolver.
+std::unique_ptr<network> make_asio_network(detail::core& home, const resolver& resolve = {});
 
 }  // namespace coppice::tcp

@@ -13,7 +13,6 @@ namespace coppice::wire {
 
 namespace {
 
-constexpr std::size_t most_addresses = 4;
 constexpr std::string_view unix_prefix = "unix:";
 
 error bad(const std::string& address, const std::string& why) {
@@ -100,7 +99,7 @@ result<std::vector<socket_address>> look_up(const place& where, bool numeric) {
                  "the host '" + where.host + "' cannot be found: " + ::gai_strerror(code)};
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner{answers, ::freeaddrinfo};
   std::vector<socket_address> found;
-  for (const addrinfo* a = answers; a && found.size() < most_addresses; a = a->ai_next) {
+  for (const addrinfo* a = answers; a; a = a->ai_next) {
     socket_address& one = found.emplace_back();
     std::memcpy(&one.bytes, a->ai_addr, a->ai_addrlen);
     one.length = a->ai_addrlen;

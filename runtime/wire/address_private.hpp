@@ -36,8 +36,8 @@ socket_address peer_address(int socket) noexcept;
 
 socket_address unix_address(const std::string& path);
 
-/// All addresses of a host, at most four. `numeric`: without asking anybody, so that it does not
-/// wait; finds nothing for a name.
+/// All addresses of a host. `numeric`: without asking anybody, so that it does not wait; finds
+/// nothing for a name.
 result<std::vector<socket_address>> look_up(const place& where, bool numeric);
 
 }  // namespace coppice::wire

@@ -8,10 +8,10 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <mutex>
-#include <set>
 #include <system_error>
 #include <thread>
 #include <utility>
@@ -20,9 +20,12 @@ namespace coppice::wire {
 
 namespace {
 
-/// Names that are being looked up at a time. More than a cluster has hosts with names that are not
-/// answered for.
-constexpr std::size_t most_look_ups = 16;
+/// A lookup that fails after this long has timed out. The error code does not tell, because glibc
+/// may report an outage as a missing name.
+constexpr std::chrono::seconds shortest_dns_timeout{1};
+/// An address gets at least this fraction of the remaining time, so that a distant host with many
+/// addresses can still answer.
+constexpr std::size_t max_time_shares = 4;
 
 /// A port in the range from which the system takes ports for the ones who connect can, when nobody
 /// listens there, be connected to itself.
@@ -45,18 +48,21 @@ bool decided(int socket) {
 struct dialler::look_ups {
   std::mutex guard;
   dialler* of;
-  std::set<std::string> hosts;  // I/O thread only
 
   explicit look_ups(dialler* owner) : of(owner) {}
 
   static void run(const std::shared_ptr<look_ups>& self, const place& where) {
-    std::thread{[self, where] {
-      auto addresses = look_up(where, false);
+    std::thread{[self, where, resolve = self->of->options_.resolve] {
+      const auto began = clock::now();
+      auto addresses = resolve(where);
+      const bool was_answered = addresses || clock::now() - began < shortest_dns_timeout;
       std::lock_guard lock{self->guard};
       if (!self->of) return;
-      boost::asio::post(self->of->io_, [self, host = where.host, addresses] {
-        self->hosts.erase(host);
-        if (self->of) self->of->found(host, addresses);
+      boost::asio::post(self->of->io_, [self, host = where.host, addresses, was_answered] {
+        if (!self->of) return;
+        self->of->queue_.on_finished(host, was_answered);
+        self->of->found(host, addresses);
+        self->of->start_lookups();
       });
     }}.detach();
   }
@@ -74,10 +80,16 @@ struct dialler::attempt {
   bool again = false;  // the listener's queue was full
   bool over = false, refused = true;
   std::string why;
+  std::list<attempt_ptr>::iterator in_dials;
+  std::optional<attempts_by_host::iterator> in_unresolved;
 };
 
-dialler::dialler(boost::asio::io_context& io, events to)
-    : io_(io), to_(std::move(to)), look_ups_(std::make_shared<look_ups>(this)) {}
+dialler::dialler(boost::asio::io_context& io, events to, dial_options options)
+    : io_(io),
+      to_(std::move(to)),
+      options_(std::move(options)),
+      queue_(options_.lookups),
+      look_ups_(std::make_shared<look_ups>(this)) {}
 
 dialler::~dialler() {
   std::lock_guard lock{look_ups_->guard};
@@ -90,7 +102,7 @@ void dialler::dial(std::string peer, std::string address, std::chrono::milliseco
   a->address = std::move(address);
   a->deadline = deadline;
   a->until = detail::time_after(deadline);
-  dials_.push_back(a);
+  a->in_dials = dials_.insert(dials_.end(), a);
   const auto where = parse_place(a->address);
   if (!where) return failed(a, false, where.error().why()->what);
   a->where = *where;
@@ -98,28 +110,45 @@ void dialler::dial(std::string peer, std::string address, std::chrono::milliseco
     a->candidates = std::move(*addresses);
     return connect_next(a);
   }
-  a->why = "the host '" + a->where.host + "' was not found";
-  auto& hosts = look_ups_->hosts;
-  if (hosts.contains(a->where.host)) return;
-  if (hosts.size() == most_look_ups)
-    return failed(a, false, "too many other hosts are being looked up");
-  try {
-    look_ups::run(look_ups_, a->where);
-    hosts.insert(a->where.host);
-  } catch (const std::system_error& e) {
-    failed(a, false, std::string{"no thread to look up the host: "} + e.what());
+  a->in_unresolved = unresolved_.emplace(a->where.host, a);
+  queue_.add(a->where.host);
+  start_lookups();
+  if (!options_.queues_lookups && queue_.is_waiting(a->where.host))
+    failed(a, false, "too many other hosts are being looked up");
+}
+
+void dialler::start_lookups() {
+  while (const std::optional<std::string> host = queue_.next()) {
+    try {
+      look_ups::run(look_ups_, unresolved_.find(*host)->second->where);
+      queue_.on_started(*host);
+    } catch (const std::system_error& e) {
+      if (options_.queues_lookups && queue_.running() > 0) return;  // until one of those ends
+      found(*host, error{errc::failed, std::string{"no thread to look up the host: "} + e.what()});
+    }
   }
 }
 
+void dialler::leave_lookup(attempt& a) {
+  if (!a.in_unresolved) return;
+  unresolved_.erase(*a.in_unresolved);
+  a.in_unresolved.reset();
+  if (!unresolved_.contains(a.where.host)) queue_.cancel(a.where.host);
+}
+
 void dialler::found(const std::string& host, const result<std::vector<socket_address>>& addresses) {
-  const std::vector<attempt_ptr> present{dials_.begin(), dials_.end()};
+  std::vector<attempt_ptr> present;
+  for (auto [at, end] = unresolved_.equal_range(host); at != end; ++at)
+    present.push_back(at->second);
   for (const attempt_ptr& a : present) {
-    if (a->over || a->where.host != host || !a->candidates.empty()) continue;
+    if (a->over) continue;
+    leave_lookup(*a);
     if (!addresses) {
       failed(a, false, addresses.error().why()->what);
       continue;
     }
     a->candidates = *addresses;
+    a->candidates.resize(std::min(addresses->size(), options_.max_addresses));
     // Dials to several ports of the host share the look-up.
     const auto port =
         static_cast<in_port_t>(htons(static_cast<std::uint16_t>(std::stoul(a->where.port))));
@@ -147,8 +176,13 @@ bool dialler::begin_connect(const attempt_ptr& a) {
     return false;
   }
   a->socket.emplace(io_, socket);
+  if (const auto admitted = options_.admit ? options_.admit(socket) : result<void>{}; !admitted) {
+    failed(a, false, admitted.error().why()->what);
+    return true;
+  }
   const auto now = clock::now();
-  a->this_until = now + (a->until - now) / static_cast<int>(a->candidates.size() - a->next);
+  const std::size_t shares = std::min(a->candidates.size() - a->next, max_time_shares);
+  a->this_until = now + (a->until - now) / static_cast<int>(shares);
   if (::connect(socket, to.get(), to.length) == 0) {
     connected(a);
     return true;
@@ -200,31 +234,41 @@ void dialler::connected(const attempt_ptr& a) {
   a->socket.reset();
   a->over = true;
   std::string address = to_string(a->candidates[a->next]);
-  dials_.remove(a);
+  dials_.erase(a->in_dials);
   to_.connected(socket, std::move(a->peer), std::move(address));
 }
 
 void dialler::failed(const attempt_ptr& a, bool refused, const std::string& why) {
-  a->over = true;
+  if (std::exchange(a->over, true)) return;
   a->socket.reset();
-  dials_.remove(a);
+  leave_lookup(*a);
+  dials_.erase(a->in_dials);
   to_.failed(a->peer, refused, why);
 }
 
+std::string dialler::timeout_reason(const attempt& a) const {
+  const std::string late = " within " + std::to_string(a.deadline.count()) + " ms";
+  // The resolved address reveals an outdated DNS answer.
+  if (!a.in_unresolved) return "no connection to " + to_string(a.candidates[a.next]) + late;
+  if (!queue_.is_waiting(a.where.host))
+    return "the host '" + a.where.host + "' was not found" + late;
+  return "the lookup of the host '" + a.where.host + "' could not start" + late + ", because " +
+         std::to_string(queue_.running()) +
+         " other lookups are waiting for DNS; check the name servers";
+}
+
 void dialler::time(clock::time_point now) {
-  const std::vector<attempt_ptr> present{dials_.begin(), dials_.end()};
-  for (const attempt_ptr& a : present) {
+  std::vector<attempt_ptr> due;
+  for (const attempt_ptr& a : dials_)
+    if (a->again || now >= (a->socket ? a->this_until : a->until)) due.push_back(a);
+  for (const attempt_ptr& a : due) {
     // What is decided and has not been looked at yet is not late: it is looked at next.
     if (a->over || (a->socket && decided(a->socket->native_handle()))) continue;
     if (now >= a->until) {
-      const std::string late = " within " + std::to_string(a->deadline.count()) + " ms";
-      // The resolved address reveals an outdated DNS answer.
-      const std::string to =
-          a->next < a->candidates.size() ? to_string(a->candidates[a->next]) : a->address;
-      failed(a, false, a->candidates.empty() ? a->why + late : "no connection to " + to + late);
+      failed(a, false, timeout_reason(*a));
     } else if (a->again) {
       connect_next(a);
-    } else if (a->socket && now >= a->this_until) {
+    } else {
       missed(*a, ETIMEDOUT);
       connect_next(a);
     }

@@ -2,19 +2,36 @@
 #pragma once
 
 #include <coppice/runtime/wire/address_private.hpp>
+#include <coppice/runtime/wire/lookup_queue_private.hpp>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/posix/stream_descriptor.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <functional>
 #include <list>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 namespace coppice::wire {
+
+/// The defaults suit a cluster's peers, which are few and are dialled again after a failure.
+struct dial_options {
+  /// Blocks. Each call has its own thread, which may outlive the dialler.
+  std::function<result<std::vector<socket_address>>(const place&)> resolve =
+      [](const place& where) { return look_up(where, false); };
+  lookup_queue::limits lookups{16, 16, 16};
+  /// Whether a dial beyond those limits waits within its deadline, instead of failing.
+  bool queues_lookups = false;
+  /// How many addresses of a host are tried.
+  std::size_t max_addresses = 4;
+  /// Gets each new socket before it connects. An error fails the dial. May be null.
+  std::function<result<void>(int socket)> admit{};
+};
 
 /// Connects to any number of addresses at once, each within its deadline, on the thread that
 /// runs `io`. A host whose name is not found in time holds up no other.
@@ -28,7 +45,7 @@ class dialler {
     std::function<void(const std::string& peer, bool refused, const std::string& why)> failed;
   };
 
-  dialler(boost::asio::io_context& io, events to);
+  dialler(boost::asio::io_context& io, events to, dial_options options = {});
   dialler(const dialler&) = delete;
   dialler& operator=(const dialler&) = delete;
   ~dialler();
@@ -44,7 +61,10 @@ class dialler {
   struct look_ups;
   struct attempt;
   using attempt_ptr = std::shared_ptr<attempt>;
+  using attempts_by_host = std::multimap<std::string, attempt_ptr>;
 
+  void start_lookups();
+  void leave_lookup(attempt& a);
   void found(const std::string& host, const result<std::vector<socket_address>>& addresses);
   void connect_next(const attempt_ptr& a);
   bool begin_connect(const attempt_ptr& a);
@@ -52,10 +72,14 @@ class dialler {
   void missed(attempt& a, int code);
   void connected(const attempt_ptr& a);
   void failed(const attempt_ptr& a, bool refused, const std::string& why);
+  std::string timeout_reason(const attempt& a) const;
 
   boost::asio::io_context& io_;
   events to_;
+  const dial_options options_;
   std::list<attempt_ptr> dials_;
+  attempts_by_host unresolved_;
+  lookup_queue queue_;
   std::shared_ptr<look_ups> look_ups_;
 };
 
