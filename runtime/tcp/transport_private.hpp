@@ -43,13 +43,14 @@ class transport {
   virtual void reset_on_close() = 0;
   /// Whether the peer's side has acknowledged all output.
   virtual bool is_delivered() = 0;
+  /// May change until the transport is established.
   virtual std::string peer_address() const = 0;
   /// After `failed`.
   virtual std::string failure() const = 0;
   /// Whether keeping it would leave the process too few file descriptors.
   virtual bool uses_reserved_descriptor() { return false; }
 
-  // For TLS, whose handshake `read` and `write` drive.
+  // For TLS and the PROXY protocol, whose handshakes `read` and `write` drive.
   virtual bool is_established() const { return true; }
   virtual bool has_unsent() const { return false; }
   virtual std::string peer_name() const { return {}; }
