@@ -41,7 +41,7 @@ real_time_files(runtime actor_log flood log log_writer memory_keeper metrics nod
 real_time_files(single killed)
 real_time_files(store client engine killed layout rewind serving store)
 real_time_files(supervision stuck)
-real_time_files(tcp loopback tls tls_trust)
+real_time_files(tcp loopback network tls tls_trust)
 real_time_files(trace node)
 real_time_files(wire certificates links poller tls)
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/tcp/acceptor_private.hpp>
 
+#include <coppice/runtime/tcp/proxy_transport_private.hpp>
 #include <coppice/runtime/tcp/socket_owner_private.hpp>
 
 #include <string>
@@ -52,7 +53,8 @@ acceptor::acceptor(detail::cell& listener, const listener_options& options,
     : profile_(std::make_shared<socket_profile>(listener, options)),
       registry_(detail::socket_registry::of(listener.home())),
       supervisor_(std::move(supervisor)),
-      limit_(options.connections) {
+      limit_(options.connections),
+      expects_proxy_header_(options.proxy_protocol) {
   if (!supervisor_)
     throw bad_result{error{errc::invalid,
                            "a TCP listener has an empty ref for its connections; "
@@ -75,6 +77,7 @@ void acceptor::admit(std::unique_ptr<transport> link) {
   const auto start_actor = [to = supervisor_](const socket_ptr& core, const std::string& failure) {
     if (failure.empty()) pending_start::ask(*detail_ref::get(to), core);
   };
+  if (expects_proxy_header_) link = expect_proxy_header(std::move(link));
   remember(registry_.open(profile_, profile_->secure(std::move(link), {}),
                           profile_->now() + opening_ms, start_actor));
 }

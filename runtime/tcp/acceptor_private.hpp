@@ -35,6 +35,7 @@ class acceptor {
   detail::socket_registry& registry_;
   const ref<accepted> supervisor_;
   const std::size_t limit_;
+  const bool expects_proxy_header_;
   std::deque<newcomer> newcomers_;  ///< that may still be silent, the oldest first
 };
 

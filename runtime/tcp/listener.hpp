@@ -61,6 +61,9 @@ struct listener_options {
   /// Instead of `length_bytes` or `delimiter`. The actor gets whole frames, and `write` adds
   /// nothing.
   frame_finder find_frame{};
+  /// Each connection must begin with a PROXY protocol header of version 1 or 2, which gives its
+  /// `peer_address()`. Any sender is trusted, so let only the proxy reach the port.
+  bool proxy_protocol = false;
 };
 
 /// Starts a connection's actor, after the TLS handshake if there is one. The child is always
