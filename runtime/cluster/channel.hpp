@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/runtime/cluster/detail/channel_feed.hpp>
+#include <coppice/runtime/cluster/missed_events.hpp>
 #include <coppice/supervision/children.hpp>
 
 #include <concepts>
