@@ -11,6 +11,8 @@
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/gap_listener.hpp>
+#include <coppice/actors/detail/lazy_envelope_private.hpp>
 #include <coppice/actors/detail/memory_pressure.hpp>
 #include <coppice/actors/detail/overflow_advice_private.hpp>
 
@@ -179,6 +181,7 @@ void cell::refused(node* x, lane::outcome why) noexcept {
     return;
   }
   if (admits_own_message(x, why)) return;
+  report_gap(*this, *x);
   home().dead(as_dead_letter(why), *x, this, overflow_advice(*this, why));
   destroy(x);
 }
@@ -628,6 +631,10 @@ void cell::time_turn(traced_node& x) {
   dispatch_result outcome;
   try {
     outcome = type_->dispatch(object_, x, *this);
+    if (outcome == dispatch_result::unknown && is_lazy(*x)) [[unlikely]] {
+      in_hand_ = x = open_lazy(x);
+      outcome = type_->dispatch(object_, x, *this);
+    }
   } catch (const std::exception& e) {  // a rethrow to look at it would cost as much as the throw
     crash(reason_of(e), event, last_delivery.is_running_in(*this));
     return;

@@ -3,7 +3,6 @@
 
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/runtime/cluster/detail/channel_feed.hpp>
-#include <coppice/runtime/cluster/missed_events.hpp>
 #include <coppice/supervision/children.hpp>
 
 #include <concepts>
@@ -11,7 +10,8 @@
 #include <type_traits>
 
 /// A channel gives each event to the actors that have joined its key, on all nodes. It stores
-/// nothing. Delivery is at most once, and in order for each sender.
+/// nothing. Delivery is at most once, and in order for each sender. A member that lists
+/// `missed_events` learns of losses.
 ///
 ///     struct push {
 ///       static constexpr std::string_view name = "gateway.push";
@@ -87,7 +87,7 @@ struct channel_builder {
                     "copy-constructible");
     } else {
       const ref<E> feed = to.add<channel_feed<E>>(channel_spec(id));
-      declare_channel(*detail_ref::get(feed), event_type_of<E>);
+      declare_channel(*detail_ref::get(feed), channel_event_type::of<E>());
       return channel_ref<E>{feed};
     }
     return {};

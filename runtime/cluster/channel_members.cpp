@@ -5,15 +5,16 @@
 
 namespace coppice::detail {
 
-void channel_members::copy_members(const std::string& key, std::vector<cell_ptr>& to) const {
-  constexpr std::size_t lookahead = 8;  // the cells of idle members are not in the cache
+void channel_members::copy_members(const std::string& key,
+                                   std::vector<std::shared_ptr<channel_member>>& to) const {
+  constexpr std::size_t lookahead = 8;  // idle members are not in the cache
   const std::lock_guard lock{mutex_};
   const auto found = keys_.find(key);
   if (found == keys_.end()) return;
   const std::vector<entry>& all = found->second.entries;
   for (std::size_t i = 0; i < all.size(); ++i) {
-    if (i + lookahead < all.size()) __builtin_prefetch(all[i + lookahead].actor, 1);
-    to.emplace_back(all[i].actor);
+    if (i + lookahead < all.size()) __builtin_prefetch(all[i + lookahead].member.get(), 1);
+    to.push_back(all[i].member);
   }
 }
 
@@ -24,6 +25,7 @@ std::size_t channel_members::key_count() const {
 
 void channel_members::remove(joined& key, std::size_t index) noexcept {
   std::vector<entry>& all = key.second.entries;
+  all[index].member->on_left();
   all[index] = all.back();
   *all[index].index = index;
   all.pop_back();
@@ -40,11 +42,19 @@ channel_memberships::~channel_memberships() {
   }
 }
 
+std::shared_ptr<channel_member> channel_memberships::member_of(const channel_members& channel,
+                                                               cell& actor) {
+  for (const auto& member : members_)
+    if (&member->channel() == channel.backlog_.get()) return member;
+  return members_.emplace_back(channel_member::make(actor, channel.backlog_));
+}
+
 result<void> channel_memberships::add(channel_members& channel, const std::string& key,
                                       cell& actor) {
   if (key.size() > max_actor_key_bytes)
     return error{errc::invalid, "a key can have at most " + std::to_string(max_actor_key_bytes) +
                                     " bytes; this one has " + std::to_string(key.size())};
+  const auto member = member_of(channel, actor);
   const std::lock_guard lock{channel.mutex_};
   auto found = channel.keys_.find(key);
   if (found != channel.keys_.end() && positions_.contains(&*found)) return {};
@@ -59,8 +69,9 @@ result<void> channel_memberships::add(channel_members& channel, const std::strin
   // Both allocations come before the actor's note, so a failure leaves the two sides consistent.
   std::vector<channel_members::entry>& all = found->second.entries;
   decltype(positions_) added{{&*found, all.size()}};
-  all.push_back({&actor, &added.begin()->second});
+  all.push_back({member, &added.begin()->second});
   positions_.merge(added);
+  member->on_joined();
   channel.gauge_.value = static_cast<double>(++channel.size_);
   return {};
 }

@@ -3,9 +3,11 @@
 
 #include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/metric_registry.hpp>
+#include <coppice/runtime/cluster/channel_member_private.hpp>
 
 #include <cstddef>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <string>
 #include <unordered_map>
@@ -17,18 +19,19 @@ namespace coppice::detail {
 /// The members of one channel on one node, by key. Thread-safe.
 class channel_members {
  public:
-  explicit channel_members(metric_series& gauge, std::size_t capacity = 10'000'000)
-      : gauge_(gauge), capacity_(capacity) {}
+  channel_members(std::shared_ptr<channel_backlog> backlog, metric_series& gauge,
+                  std::size_t capacity = 10'000'000)
+      : backlog_(std::move(backlog)), gauge_(gauge), capacity_(capacity) {}
 
   /// Appends the key's members. The caller sends to them without the lock, which a large fan-out
   /// would otherwise keep from actors that join or exit.
-  void copy_members(const std::string& key, std::vector<cell_ptr>& to) const;
+  void copy_members(const std::string& key, std::vector<std::shared_ptr<channel_member>>& to) const;
   std::size_t key_count() const;
 
  private:
   friend class channel_memberships;
   struct entry {
-    cell* actor;
+    std::shared_ptr<channel_member> member;
     std::size_t*
         index;  ///< the actor's note of this entry's position, for removal without a search
   };
@@ -41,6 +44,7 @@ class channel_members {
   /// Requires the lock.
   void remove(joined& key, std::size_t index) noexcept;
 
+  const std::shared_ptr<channel_backlog> backlog_;
   metric_series& gauge_;
   const std::size_t capacity_;
   mutable std::mutex mutex_;
@@ -58,6 +62,9 @@ class channel_memberships final : public attachment {
   void remove(channel_members& channel, const std::string& key);
 
  private:
+  std::shared_ptr<channel_member> member_of(const channel_members& channel, cell& actor);
+
+  std::vector<std::shared_ptr<channel_member>> members_;  ///< one for each channel
   /// Each position is guarded by its channel's lock.
   std::map<channel_members::joined*, std::size_t> positions_;
 };

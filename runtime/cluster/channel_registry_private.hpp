@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/base/detail/event_feed.hpp>
+#include <coppice/runtime/cluster/channel_gaps_private.hpp>
 #include <coppice/runtime/cluster/channel_members_private.hpp>
 
 #include <atomic>
@@ -15,11 +16,16 @@ namespace coppice::detail {
 
 /// One channel on one node. It lives as long as the actor system, so no restart loses its members.
 struct channel_context : feed_context {
-  channel_context(metric_registry& metrics, const std::string& path, const event_type& carried);
+  channel_context(core& home, const std::string& path, const channel_event_type& carried);
 
-  const event_type& event;
-  metric_series &events, &missed;
+  /// Tells the members and the observers that events may be missing; see `channel_gaps::add`.
+  void report_gap(bool concerns_peers = false);
+
+  metric_series& events;
+  const std::shared_ptr<channel_backlog> backlog;
   channel_members members;
+  channel_peers peers;
+  channel_gaps gaps{*backlog, peers};
   std::atomic<bool> has_met_peers{false};
 };
 
@@ -30,7 +36,7 @@ class channel_registry {
 
   static channel_registry& of(core& home);
 
-  result<void> declare(cell& feed, const event_type& event);
+  result<void> declare(cell& feed, const channel_event_type& type);
   /// Null if there is no such channel.
   std::shared_ptr<channel_context> find(const std::string& path) const;
 

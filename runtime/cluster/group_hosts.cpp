@@ -208,8 +208,9 @@ class group_hosts::teller final
     if (before.what != p->said.what) {
       for (auto& [path, g] : groups_) {
         g.is_outdated |= (has_returned && g.channel) || p->said.differs_for(path, before);
-        if (g.channel && p->said.group(path).copies > before.group(path).copies)
-          g.channel->report_missed();
+        if (!g.channel) continue;
+        const hosted_group now = p->said.group(path), old = before.group(path);
+        if (now.copies > old.copies || now.gaps > old.gaps) g.channel->report_gap();
       }
       schedule_updates();
     }
@@ -522,17 +523,23 @@ class group_hosts::teller final
     return detail_ref::get(group)->accepts(detail::event_type_of<detail::messages_missed>);
   }
   /// A peer without a channel, such as a client program, forwards none of its events.
-  void report_missed_messages(const peer& from) const {
-    for (const auto& [path, g] : groups_)
-      if (g.channel && from.said.group(path).copies > 0) g.channel->report_missed();
-      else if (tracks_missed_messages(g.who))
+  /// `known`: the registration up to which the peer has sent without interruption.
+  void report_missed_messages(const peer& from, std::uint64_t known = 0) const {
+    for (const auto& [path, g] : groups_) {
+      if (g.channel && from.said.group(path).copies > 0) {
+        if (g.registration > known) g.channel->report_gap();
+      } else if (tracks_missed_messages(g.who)) {
         detail_ref::get(g.who)->send(new detail::event_node<detail::messages_missed>({}));
+      }
+    }
   }
   /// A peer replies to an announcement once its groups have been updated.
   void confirm(peer& p, std::uint64_t registration, const result<hosting_heard>& heard) {
     if (!heard) return p.confirmed.reset();
     const confirmation now{registration, others_->session_with(p.name)};
-    if (std::exchange(p.confirmed, now) != now || heard->was_unknown) report_missed_messages(p);
+    const std::optional<confirmation> before = std::exchange(p.confirmed, now);
+    if (!before || before->session != now.session || heard->was_unknown) report_missed_messages(p);
+    else if (before != now) report_missed_messages(p, before->registration);
     p.announces = heard->announces;
     tell_those_who_wait();
   }
@@ -549,15 +556,32 @@ class group_hosts::teller final
     all.stalled_shards = stalled_shards_;
     return all;
   }
+  /// Adds the channels' losses on the way to `node`, and returns what its reply confirms.
+  auto announce_gaps(const std::string& node, hosting& all) const {
+    std::vector<std::pair<std::shared_ptr<detail::peer_gaps>, std::uint64_t>> announced;
+    for (hosted_group& g : all.groups) {
+      if (g.kind != detail::group_kind::channel) continue;
+      const auto peers = groups_.at(g.path).channel->peers.all();
+      const auto found = peers->find(node);
+      if (found == peers->end()) continue;
+      const detail::channel_peers::peer& to = found->second;
+      g.gaps = to.gaps->announce(to.feed && to.feed->depth() == 0);
+      announced.emplace_back(to.gaps, g.gaps);
+    }
+    return announced;
+  }
   void tell_node(const peer& p) { tell_node(p.name, own()); }
   void tell_node(const std::string& name, hosting all, bool proposes = false) {
     const ref<> there = others_->at(name + ":/coppice.groups");
     if (!there) return;
     const bool leaving = all.leaving;
+    auto gaps = announce_gaps(name, all);
     ask(detail_ref::make<ref<hosting>>(detail_ref::get(there)), std::move(all),
         proposes ? proposal_timeout : period)
-        .then([this, name, leaving, proposes,
+        .then([this, name, leaving, proposes, announced = std::move(gaps),
                registration = registration_](const result<hosting_heard>& heard) {
+          for (const auto& [to, count] : announced)
+            if (heard) to->confirm(count);
           peer* const p = find(name);
           if (p) confirm(*p, registration, heard);
           if (p && heard) agreement_.hear(index_of(*p), heard->store);
@@ -581,13 +605,14 @@ class group_hosts::teller final
     detail::group_peers places;
     places.leaving = others_->leaving;
     const std::string path = g.who.path();
-    for (std::uint32_t i = 0; i < peers_.size(); ++i) {
-      const peer& p = peers_[i];
+    detail::channel_peers::by_node reachable;
+    for (const peer& p : peers_) {
       const bool has_returned = p.opinion == opinion::up && p.said.what.node.empty();
       if ((has_returned ? p.before_loss : p.said).group(path).kind != g.kind) continue;
-      if (ref<> there = others_->at(p.name + ':' + path))
-        places.all.push_back({i, std::move(there), 1});
+      if (const ref<> there = others_->at(p.name + ':' + path))
+        reachable[p.name] = {p.incarnation, detail::cell_ptr{detail_ref::get(there)}};
     }
+    g.channel->peers.set(std::move(reachable));
     g.channel->set_peers(places);
   }
   template <class F>

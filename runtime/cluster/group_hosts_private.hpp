@@ -29,6 +29,7 @@ struct hosted_group {
   bool may_be_queue = true;  ///< an older node does not send it
   std::uint32_t max_copies = 0;  ///< that a pool can grow to
   detail::group_kind kind = detail::group_kind::unknown;
+  std::uint64_t gaps = 0;  ///< of a channel, for the receiver; see `peer_gaps::announce`
 
   bool operator==(const hosted_group&) const = default;
 };

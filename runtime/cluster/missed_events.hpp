@@ -5,6 +5,8 @@
 
 #include <string>
 
+/// Programs of earlier releases may use this name themselves, so the headers of those releases must
+/// not include this one.
 namespace coppice {
 
 /// Tells a member of a channel that it may have missed events, of any key that it has joined. An

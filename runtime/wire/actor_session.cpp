@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/gap_listener.hpp>
 #include <coppice/runtime/base/older_errors_private.hpp>
 #include <coppice/runtime/wire/exchange_private.hpp>
 
@@ -334,6 +335,7 @@ bool actor_session::on_event(reader& from) {
   detail::node* x = event->wire->decode_event(from);
   if (!x) {
     with_.home.dead(dead_letter_reason::malformed, event, who);
+    detail::report_gap(*who, true);
     return false;
   }
   return pass_on(lane::user, from, start, x);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What a session does with an event's route: delivery attempts, and the bytes of newer events.
 #include <coppice/actors/detail/bounded_reader.hpp>
+#include <coppice/actors/detail/gap_listener.hpp>
 #include <coppice/runtime/wire/exchange_private.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
@@ -85,6 +86,7 @@ bool actor_session::pass_on(lane on, detail::reader& from, std::span<const std::
                                  {reinterpret_cast<const char*>(fields.data()), fields.size()}});
     if (!asks) x = as_request(x, fields, target);
   }
+  if (found.follows_gap) detail::report_gap(target, true);
   apply_route(found, *x, with_.name);
   target.send(x);
   return good;

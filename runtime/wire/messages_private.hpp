@@ -97,6 +97,7 @@ struct route {
   detail::tick timeout = 0;  ///< of a delivery; 0: it is not one
   detail::delivery_progress progress{};
   std::optional<event_schema> schema{};
+  bool follows_gap = false;  ///< of a channel's event: an earlier one was lost on the way here
 };
 
 /// Follows an event that a group has forwarded: marks it as forwarded and carries its request id.

@@ -4,6 +4,7 @@
 
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/gap_listener.hpp>
 
 #include <algorithm>
 
@@ -59,6 +60,7 @@ void put_route(detail::writer& to, const detail::node& x,
   if (x.type->kind != detail::node_kind::request) {
     const bool sent_on = x.type->sent_on == x.type;
     if (sent_on || schema) to.boolean(sent_on);
+    if (!schema && x.type->fingerprint == detail::follows_gap_mark) to.boolean(true);
   } else if (const auto* const mark = static_cast<const detail::request&>(x).mark();
              mark && (mark->is_sent_on() || !mark->lane.empty() || mark->delivery)) {
     write_mark(to, *mark);
@@ -78,6 +80,8 @@ bool get_route(detail::reader& from, bool of_request, route& into) {
   detail::reader rest = from;
   if (event_schema schema; !rest.at_end() && rest.text(schema.shape) && rest.text(schema.names))
     into.schema = schema;
+  if (bool mark = false; into.sent_on && !from.at_end() && detail::reader{from}.boolean(mark))
+    into.follows_gap = mark;
   return true;
 }
 

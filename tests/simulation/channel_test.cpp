@@ -3,7 +3,7 @@
 
 #include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/cluster/channel.hpp>
-#include <coppice/runtime/cluster/channel_members_private.hpp>
+#include <coppice/runtime/cluster/channel_registry_private.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/http/testing.hpp>
@@ -499,7 +499,8 @@ TEST_CASE("the table of members agrees with a set under random joins, leaves and
   for (ref<>& x : actors)
     x = p.run[0].system().spawn<panel>({.id = "x"}, p.at[0].alerts, "x", &p.other);
   detail::metric_series gauge;
-  detail::channel_members table{gauge, capacity};
+  detail::cell* const feed = detail_ref::get(p.at[0].alerts);
+  detail::channel_members table{detail::find_channel(feed->home(), feed)->backlog, gauge, capacity};
   std::map<detail::cell*, detail::channel_memberships> own;
   std::set<std::pair<std::string, detail::cell*>> model;
   for (int step = 0; step < 2'000; ++step) {
@@ -516,10 +517,10 @@ TEST_CASE("the table of members agrees with a set under random joins, leaves and
       REQUIRE(static_cast<bool>(own[actor].add(table, key, *actor)) ==
               model.contains({key, actor}));
     }
-    std::vector<detail::cell_ptr> found;
+    std::vector<std::shared_ptr<detail::channel_member>> found;
     table.copy_members(key, found);
     auto rest = model;
-    for (const auto& x : found) REQUIRE(rest.erase({key, x.get()}) == 1);
+    for (const auto& x : found) REQUIRE(rest.erase({key, &x->actor()}) == 1);
     REQUIRE(std::ranges::none_of(rest, [&](const auto& x) { return x.first == key; }));
   }
   own.clear();

@@ -3,10 +3,14 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/runtime/base/detail/event_feed.hpp>
+#include <coppice/runtime/cluster/detail/channel_event.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
 #include <coppice/supervision/spec.hpp>
 
 #include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -17,15 +21,16 @@
 /// The actor behind a `channel_ref`.
 namespace coppice::detail {
 
+class channel_member;
 struct channel_context;
 
 child_spec channel_spec(std::string_view id);
 // These throw `bad_result`.
-void declare_channel(cell& feed, const event_type& event);
+void declare_channel(cell& feed, const channel_event_type& type);
 void join_channel(cell& member, const cell* feed, const std::string& key);
 void leave_channel(cell& member, const cell* feed, const std::string& key);
 
-void count_missed(channel_context& channel, dead_letter_reason why) noexcept;
+void report_channel_gap(cell& feed, bool was_forwarded) noexcept;
 
 template <class E>
 concept replies_with_done = std::same_as<typename E::reply, done>;
@@ -59,57 +64,58 @@ std::string channel_key(const Parts&... parts) {
   }
 }
 
-/// A member's copy. The member sees an ordinary event, and the channel learns if it is dropped.
-template <class E>
-struct member_node final : event_node<E> {
-  member_node(const E& event, channel_context& from) : event_node<E>(E(event)), channel(from) {
-    this->type = &record;
-  }
-  static node* make(const void* event, channel_context& from) {
-    return new member_node{*static_cast<const E*>(event), from};
-  }
-  static void drop(node* x) noexcept { delete static_cast<member_node*>(x); }
-  static void note_loss(const node* x, dead_letter_reason why) noexcept {
-    count_missed(static_cast<const member_node*>(x)->channel, why);
-  }
-
-  static constexpr node_type record = [] {
-    node_type made = event_node<E>::type_record;
-    made.destroy = &drop;
-    made.on_dead_letter = &note_loss;
-    return made;
-  }();
-  channel_context& channel;
+/// The timer of a channel that waits for members.
+struct channel_wait_due {
+  using runtime_only = void;
 };
 
 /// A feed that also forwards its node's events to the other nodes, and has members.
 class channel_fanout {
  public:
-  using member_copier = node* (*)(const void* event, channel_context& from);
+  explicit channel_fanout(const actor_base& owner);
+  ~channel_fanout();
+  channel_fanout(const channel_fanout&) = delete;
+  channel_fanout& operator=(const channel_fanout&) = delete;
 
-  channel_fanout(const actor_base& owner, member_copier copy);
   void publish(const feed_event& event, const std::string& key, bool is_forwarded);
+  void on_gap();
+  void on_wait_due();
 
  private:
+  void meet_peers(const actor_base& owner);
+  void send_to_members(const void* event);
+  void await_members();
+  void arm_timer();
+  void resume();
+
+  cell& here_;
   channel_context& channel_;
-  const member_copier copy_;
   feed_fanout feed_;
-  std::vector<cell_ptr> members_;  ///< of the current event's key
+  /// Those of the current event's key, and then those that the channel waits for.
+  std::vector<std::shared_ptr<channel_member>> members_;
+  std::size_t sent_since_yield_ = 0;
+  std::uint64_t ended_waits_ = 0;
+  tick waits_until_ = 0;
+  timer_key timer_;
 };
 
 /// The typed side of a `channel_fanout`.
 template <class E>
-class channel_feed final : public actor<E, interleaved<get_group_state>> {
+class channel_feed final
+    : public actor<E, interleaved<get_group_state>, mailbox_gap, interleaved<channel_wait_due>> {
  public:
   auto on(const E& event) {
     publish(event, false);
     if constexpr (request_event<E>) return done{};
   }
   group_state on(const get_group_state&) const { return {1, 1}; }
+  void on(const mailbox_gap&) { fanout_.on_gap(); }
+  void on(const channel_wait_due&) { fanout_.on_wait_due(); }
 
   static dispatch_result dispatch(void* object, node* x, cell& here) {
     if (x->type->sent_on != x->type || !is_same_event(x->type->event, event_type_of<E>))
-      return handlers<E, get_group_state>::template dispatch<channel_feed>(object, x, here);
+      return channel_feed::template events<handlers>::template dispatch<channel_feed>(object, x,
+                                                                                      here);
     static_cast<channel_feed*>(object)->publish(static_cast<event_node<E>*>(x)->value, true);
     return dispatch_result::done;
   }
@@ -119,10 +125,13 @@ class channel_feed final : public actor<E, interleaved<get_group_state>> {
     fanout_.publish(feed_event::of(event), detail::key_of(event), is_forwarded);
   }
 
-  channel_fanout fanout_{*this, &member_node<E>::make};
+  channel_fanout fanout_{*this};
 };
 
 template <class E>
 inline constexpr dispatch_function dispatch_of<channel_feed<E>> = &channel_feed<E>::dispatch;
+template <class E>
+[[gnu::visibility("hidden")]] inline constexpr gap_listener_type actor_type_of<channel_feed<E>>{
+    describe<channel_feed<E>>(), &report_channel_gap};
 
 }  // namespace coppice::detail
