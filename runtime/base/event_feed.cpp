@@ -79,7 +79,6 @@ void feed_context::refresh(receivers& copy) const {
   const std::lock_guard lock{mutex_};
   for (const auto& [name, listener] : listeners_) now.listeners.push_back(listener);
   for (const auto& [name, call] : observers_) now.observers.push_back(call);
-  now.remote_feeds = remote_feeds_;
   now.version = version_;
   std::swap(copy, now);
 }
@@ -125,16 +124,6 @@ void feed_fanout::publish(const feed_event& event) {
     listener->send(event.copy(event.value));
   }
   for (const feed_context::observer& call : to_.observers) call(event.value);
-}
-
-void feed_fanout::forward(const feed_event& event) {
-  shared_.refresh(to_);
-  for (const cell_ptr& feed : to_.remote_feeds) {
-    const deferral_scope forwarded;
-    node* const copy = event.copy(event.value);
-    copy->type = copy->type->sent_on;
-    feed->send(copy);
-  }
 }
 
 bool feed_fanout::has_receivers() {

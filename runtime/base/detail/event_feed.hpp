@@ -23,7 +23,7 @@ class feed_context {
   /// thread, with null when it may have missed some. It must not block or throw.
   using observer = std::function<void(const void* event)>;
   struct receivers {
-    std::vector<cell_ptr> listeners, remote_feeds;
+    std::vector<cell_ptr> listeners;
     std::vector<observer> observers;
     std::uint64_t version = 0;
   };
@@ -88,8 +88,6 @@ class feed_fanout {
   feed_fanout& operator=(const feed_fanout&) = delete;
 
   void publish(const feed_event& event);
-  /// Sends one copy to each other node's feed, marked as forwarded.
-  void forward(const feed_event& event);
   bool has_receivers();
 
  private:
