@@ -57,7 +57,7 @@ batch(cluster liveness liveness_doubt liveness_options liveness_questions livene
       cluster_log group_hosts mode_overrides optional_peers permissions phi store_agreement
       clock_rules outcomes crash_rules dial_failures)
 batch(cluster cluster configuration liveness_suspended members silent supervisor_calls attacks
-      crowds)
+      crowds channel_threads)
 
 batch(http api api_modes metrics public_address target websocket_state)
 batch(http client door hostile server stream tls trouble fetch overload protocol origins)
@@ -109,7 +109,7 @@ batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_
 batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
       queue_chaos scaling simulation contested_queue quarantine announcement delayed_work held_work
       new_build contested_key replaced_process established_children)
-batch(simulation channel group_client tcp_nodes background actor_model)
+batch(simulation channel channel_loss group_client tcp_nodes background actor_model)
 batch(simulation follow remote_room collector)
 
 batch(trace context export stored turn wire actor_tools delegation)

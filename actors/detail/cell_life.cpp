@@ -11,6 +11,8 @@
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/construction.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/gap_listener.hpp>
+#include <coppice/actors/detail/lazy_envelope_private.hpp>
 #include <coppice/actors/detail/runtime_copies_private.hpp>
 
 namespace coppice::detail {
@@ -256,6 +258,7 @@ void cell::settle(node* x, const exit_reason& why) noexcept {
   if (is_tailed()) diagnostics().tails.end_notice(x, name(errc::crashed));
   if (trace_span* const span = span_of(*x)) fail_span(*span, errc::crashed, why.why());
   if (x->type->counted()) home().dead(dead_letter_reason::crashed, *x, this);
+  report_gap(*this, *x);
   destroy(x);
 }
 
@@ -269,6 +272,7 @@ void cell::drop(node* x, dead_letter_reason why, std::string_view advice) noexce
     case node_kind::event: home().dead(why, *x, this, advice); break;
     default: break;
   }
+  report_gap(*this, *x);
   destroy(x);
 }
 
@@ -290,14 +294,16 @@ void cell::give_back() noexcept {
 }
 
 void cell::discard_messages(const node_type& record) noexcept {
-  // Other envelopes of the same event have another function.
-  const auto matches = [&record](const node& x) { return x.type->destroy == record.destroy; };
+  // Other envelopes of the same event have another function. Lazy ones all have the same.
+  const auto matches = [&record](const node& x) {
+    return is_lazy(x) ? x.type == &record : x.type->destroy == record.destroy;
+  };
+  if (postponed_count() > 0) extras_->postponed->remove_if(matches, &destroy);
   remove_messages([&matches](node* x, const arrival_node*, std::uint32_t) {
     if (!matches(*x)) return false;
     destroy(x);
     return true;
   });
-  if (extras_ && extras_->postponed) extras_->postponed->remove_if(matches, destroy);
 }
 
 void cell::refuse_cycles() noexcept {
@@ -320,7 +326,7 @@ void cell::handle_again(node* first) noexcept {
   node* last = first;
   for (node* x = first; x; last = x, x = x->next) {
     if (trace_span* const span = span_of(*x)) span->end_tailed_turn("retried");
-    enters_mailbox(*x);
+    if (x->type->counted()) enters_mailbox(*x);
     if (x->type->kind != node_kind::request) continue;
     auto& r = *static_cast<request*>(x);
     r.stage = request_stage::replayed;
