@@ -22,6 +22,10 @@ class attachment {
   /// pending for good, so the attachment must have the actor killed.
   virtual bool may_resume() noexcept { return true; }
   bool is_last() const noexcept { return !next_; }
+  /// Calls `on_exit` of this attachment and the following ones.
+  void report_exit(const exit_reason& why) noexcept {
+    for (attachment* x = this; x; x = x->next_.get()) x->on_exit(why);
+  }
 
   /// The current incarnation's attachment of the class `T`, which is constructed at the first call.
   /// Only on the thread that runs the actor.
@@ -35,6 +39,9 @@ class attachment {
   }
 
  private:
+  /// The actor's object is destroyed, and the attachments are about to be.
+  virtual void on_exit(const exit_reason&) noexcept {}
+
   std::unique_ptr<attachment> next_;
 };
 

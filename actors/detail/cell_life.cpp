@@ -197,7 +197,10 @@ void cell::finish_incarnation(exit_reason why) noexcept {
 
 void cell::destroy_incarnation(exit_reason why, bool was_starting) noexcept {
   if (object_) type_->destroy(std::exchange(object_, nullptr));
-  if (extras_) extras_->attachments.reset();
+  if (extras_ && extras_->attachments) {
+    extras_->attachments->report_exit(why);
+    extras_->attachments.reset();
+  }
   if (in_hand_) settle(std::exchange(in_hand_, nullptr), why);
   if (is_of_application_) home().totals.add_actors(this_worker.shard, -1);
   state_.store(cell_state::down, std::memory_order_relaxed);

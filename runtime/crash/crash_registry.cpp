@@ -2,7 +2,9 @@
 #include <coppice/runtime/crash/crash_registry_private.hpp>
 
 #include <coppice/actors/detail/address_numbers_private.hpp>
+#include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/crash/culprit_private.hpp>
@@ -25,7 +27,8 @@ std::uint64_t filter_bit(std::string_view event) noexcept {
 }
 
 bool can_be_refused(const death_report& r) {
-  return r.has_suspect() && (r.blamed.event.empty() || r.blamed.payload != 0);
+  return r.has_suspect() &&
+         (r.blamed.event.empty() || r.blamed.payload != 0 || r.blamed.is_connection());
 }
 
 /// Its messages are blamed on its parent, which is neither a group of replicas nor a keyed one.
@@ -34,6 +37,10 @@ bool is_dynamic_child(const cell& x, const culprit& who) {
   if (x.is_owned()) return who.key.view().empty();
   return x.parent() && who.group.view() != who.actor.view() && !who.is_replica &&
          !x.parent()->type().routes_keys;
+}
+
+std::string refused_work(const suspect& x) {
+  return x.is_connection() ? "new connections" : "messages of the type " + x.event;
 }
 
 tick age_by_wall_clock(const death_report& r, std::int64_t wall_ms) {
@@ -136,8 +143,8 @@ std::map<std::string, std::string> crash_registry::outages() {
   for (const quarantine::entry& e : rules_.entries())
     if (e.is_broad && e.until > home_.clock.now())
       all[e.what.group] =
-          escaped("the quarantine refuses messages of the type " + e.what.event + " in " +
-                      e.what.group + ", possibly healthy ones too; see `coppice quarantine`",
+          escaped("the quarantine refuses " + refused_work(e.what) + " in " + e.what.group +
+                      ", possibly healthy ones too; see `coppice quarantine`",
                   escape_style::line);
   return all;
 }
@@ -227,6 +234,9 @@ std::optional<error> crash_registry::refusal_of(const cell& receiver, running_me
 }
 
 std::optional<error> crash_registry::refusal_of_start(const cell& actor, bool begins) {
+  if (const cell* const supervisor = begins ? actor.parent() : &actor;
+      may_refuse(suspect::connection_event) && supervises_connections(supervisor))
+    return refusal_of_connection(*supervisor, begins);
   if (!may_refuse({})) return std::nullopt;
   culprit who;
   who.identify(actor, nullptr, true);
@@ -266,9 +276,10 @@ error crash_registry::error_for(const quarantine::entry& e) const {
   constexpr std::size_t frames_in_error = 5;
   const death_report& last = *rules_.find(e.reports.back());
   const bool is_final = e.until == quarantine::forever;
-  const std::string what = e.of == type    ? "messages of this type are"
-                           : e.of == start ? "the actor is"
-                                           : "the message is";
+  const std::string what = e.what.is_connection() ? "new connections are"
+                           : e.of == type         ? "messages of this type are"
+                           : e.of == start        ? "the actor is"
+                                                  : "the message is";
   cause_ptr stack;
   if (is_final) {
     const death_report& named = last.stack.empty() ? *rules_.find(e.reports.front()) : last;
@@ -280,6 +291,60 @@ error crash_registry::error_for(const quarantine::entry& e) const {
                   {},
                   make_cause(headline_of(last), {}, 0, std::move(stack))};
   return is_final ? error_access::declined(why) : why;
+}
+
+// ---- connections --------------------------------------------------------------------------------
+
+/// Attached to the actor of a connection that was admitted as a trial.
+class crash_registry::trial_connection final : public attachment {
+ public:
+  trial_connection(crash_registry& registry, cell& actor, suspect of)
+      : registry_(registry), actor_(actor), of_(std::move(of)), since_(actor.now()) {}
+
+  /// Its client could otherwise keep all others out by staying connected. Null: it may go on.
+  cell_ptr take_if_overdue(const suspect& refused, tick now) {
+    constexpr tick longest_ms = 5'000;
+    if (refused != of_ || now < since_ + longest_ms || std::exchange(is_taken_, true)) return {};
+    return cell_ptr{&actor_};
+  }
+
+ private:
+  void on_exit(const exit_reason&) noexcept override {
+    const std::lock_guard lock{registry_.mutex_};
+    std::erase(registry_.trials_, this);
+    registry_.rules_.on_trial_connection_ended(of_, actor_.now());
+  }
+
+  crash_registry& registry_;
+  cell& actor_;
+  const suspect of_;
+  const tick since_;
+  bool is_taken_ = false;
+};
+
+/// `begins`: the calling thread is starting the connection's actor.
+std::optional<error> crash_registry::refusal_of_connection(const cell& supervisor, bool begins) {
+  culprit who;
+  who.blame_connections(supervisor);
+  const suspect x = who.as_suspect();
+  std::optional<error> why = screen(supervisor, x, begins);
+  std::unique_lock lock{mutex_};
+  if (!why) {
+    if (begins && std::ranges::count(rules_.entries(), x, &quarantine::entry::what) > 0) {
+      cell& actor = *this_worker.running;
+      trials_.push_back(&attachment::of<trial_connection>(actor, *this, actor, x));
+    }
+    return why;
+  }
+  cell_ptr overdue;
+  for (trial_connection* const trial : trials_)
+    if (!overdue) overdue = trial->take_if_overdue(x, home_.clock.now());
+  lock.unlock();
+  if (overdue)
+    incarnation_ref{*overdue}.post([actor = overdue.get()] {
+      actor->request_stop(exit_reason::shutdown("the quarantine's trial connection has to end"));
+    });
+  return why;
 }
 
 // ---- other messages that were in flight ---------------------------------------------------------

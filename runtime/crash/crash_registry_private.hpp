@@ -73,6 +73,7 @@ class crash_registry final : public message_screen {
   bool knows_own_death(std::size_t peer);
 
   std::optional<error> refusal_of(const cell& receiver, running_message& x) override;
+  /// For the supervisor of TCP connections, and without `begins`: why its next child is refused.
   std::optional<error> refusal_of_start(const cell& actor, bool begins) override;
   std::uint32_t process_id() const noexcept override { return own_.process; }
   bool explains_death(std::uint32_t process) override;
@@ -88,6 +89,9 @@ class crash_registry final : public message_screen {
     tick blocking_until = 0;
   };
 
+  class trial_connection;
+
+  std::optional<error> refusal_of_connection(const cell& supervisor, bool begins);
   std::int64_t wall_ms() const;
   void add_with_age(death_report report, tick age);
   bool may_refuse(std::string_view event) const noexcept;
@@ -115,6 +119,7 @@ class crash_registry final : public message_screen {
   std::uint64_t version_ = 0;
   std::vector<suspect> blocking_;
   std::vector<peer_state> peers_;
+  std::vector<trial_connection*> trials_;
 };
 
 }  // namespace coppice::detail

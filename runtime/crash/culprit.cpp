@@ -25,7 +25,26 @@ bool is_numbered(const cell& x) noexcept {
   return x.id().find_first_not_of("0123456789") == std::string_view::npos;
 }
 
+/// Whether a connection's actor runs code that refusing a message cannot keep it from.
+bool is_in_lifecycle(const cell& x, const event_type* message) noexcept {
+  return x.state() == cell_state::starting || x.is_closing() || !message ||
+         message->type_name == "coppice::tcp::half_closed";
+}
+
 }  // namespace
+
+bool supervises_connections(const cell* x) noexcept {
+  return x && x->type().child_report && !x->type().forwards &&
+         std::ranges::any_of(x->type().events, [](const event_type* accepted) {
+           return accepted->type_name == suspect::connection_event;
+         });
+}
+
+void culprit::blame_connections(const cell& supervisor) noexcept {
+  group = {};
+  append_path(group, supervisor);
+  is_connection = true;
+}
 
 void culprit::identify(const cell& running, const event_type* message, bool is_starting) noexcept {
   if (running.type().proxy) return;
@@ -58,12 +77,15 @@ void culprit::identify_running() noexcept {
                            !message.event->has_identifying_fields;
   const text receiver = is_internal ? std::exchange(group, {}) : group;
   label << own_label(*running);
+  if (const cell* const supervisor = topmost_owner(*running).parent();
+      supervises_connections(supervisor) && is_in_lifecycle(*running, message.event))
+    return blame_connections(*supervisor);
   payload = message.hash();
   if (payload != 0) group = receiver;
 }
 
 suspect culprit::as_suspect() const {
-  return {std::string{group.view()}, std::string{key.view()}, std::string{event.view()}, payload};
+  return {std::string{group.view()}, std::string{key.view()}, std::string{blamed_event()}, payload};
 }
 
 }  // namespace coppice::detail

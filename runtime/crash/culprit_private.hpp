@@ -36,14 +36,22 @@ struct culprit {
   /// What the calling thread is running. It reads memory that a crash may have damaged, and fills
   /// in the riskiest member last.
   void identify_running() noexcept;
+  /// Blames the connections of this supervisor, instead of a message.
+  void blame_connections(const cell& supervisor) noexcept;
+  std::string_view blamed_event() const noexcept {
+    return is_connection ? suspect::connection_event : event.view();
+  }
   suspect as_suspect() const;
 
   text actor, event;
   text group, key;  ///< see `suspect`
   std::uint64_t payload = 0;
-  bool is_replica = false;
+  bool is_replica = false, is_connection = false;
   fixed_text<max_label_bytes> label;  ///< set only by `identify_running`
 };
+
+/// Whether it is a dynamic supervisor that `tcp::accepted` starts children in. `x` may be null.
+bool supervises_connections(const cell* x) noexcept;
 
 /// As a suspect has it.
 inline std::string_view suspect_name(const event_type& event) noexcept {

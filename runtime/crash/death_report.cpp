@@ -26,6 +26,7 @@ std::string headline_of(const death_report& r) {
   if (!r.actor.empty()) text += " in " + r.actor;
   if (!r.blamed.key.empty()) text += ", key " + r.blamed.key;
   if (!r.event.empty()) text += ", handling " + r.event;
+  else if (r.blamed.is_connection()) text += ", while starting or ending a connection";
   else if (r.has_suspect()) text += ", while starting";
   return escaped(text, escape_style::line);
 }

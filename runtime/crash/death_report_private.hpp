@@ -15,11 +15,16 @@ namespace coppice::detail {
 
 /// A message, or the start of an actor, that may have crashed a process.
 struct suspect {
+  /// The `event` for a crash in the constructor, a hook or the destructor of a TCP connection's
+  /// actor. It names the type that starts such an actor, which never has a payload hash.
+  static constexpr std::string_view connection_event = "coppice::tcp::accepted";
+
   std::string group{};  ///< its path, or that of a lone actor; empty: there is no suspect
   std::string key{};  ///< as in the actor's path; empty unless the group is keyed
   std::string event{};  ///< empty: the start
   std::uint64_t payload = 0;  ///< see `payload_hash`; 0: it is unknown
 
+  bool is_connection() const noexcept { return event == connection_event; }
   bool operator==(const suspect&) const = default;
 };
 

@@ -116,12 +116,26 @@ const quarantine::entry* quarantine::refusal_of(const suspect& x, tick now, bool
     if (e.of == entry::scope::type ? !is_same_type(e.what, x) : e.what != x) continue;
     if (e.of == entry::scope::message && x.payload == 0) continue;
     if (receiver && spares(e, *receiver)) continue;
-    if (now < e.until || (e.of == entry::scope::type && local_.at(e.reports.back()).trial))
-      return &e;
+    if (now < e.until || (e.of == entry::scope::type && is_on_trial(e, now))) return &e;
     if (e.of != entry::scope::message && begins) on_trial.push_back(e.reports.back());
   }
-  for (const std::uint32_t id : on_trial) local_.at(id).trial = now;
+  for (const std::uint32_t id : on_trial) {
+    if (x.is_connection()) local_.at(id).trial_connection_until = now + minute_ms;
+    else local_.at(id).trial = now;
+  }
   return nullptr;
+}
+
+bool quarantine::is_on_trial(const entry& e, tick now) const {
+  const local_times& times = local_.at(e.reports.back());
+  return times.trial || now < times.trial_connection_until;
+}
+
+void quarantine::on_trial_connection_ended(const suspect& x, tick now) {
+  for (const entry& e : entries_) {
+    local_times& times = local_.at(e.reports.back());
+    if (e.what == x && times.trial_connection_until != 0) times.trial = now;
+  }
 }
 
 // ---- from reports to entries --------------------------------------------------------------------
@@ -132,7 +146,7 @@ void quarantine::derive_entries() {
       by_place;
   for (const death_report& r : reports_) {
     if (r.build != build_ || !r.has_suspect() || r.has(death_report::released)) continue;
-    if (!add_to_entry(r) && !r.blamed.event.empty())
+    if (r.blamed.is_connection() || (!add_to_entry(r) && !r.blamed.event.empty()))
       by_place[{r.blamed.group, r.blamed.event, r.place}].push_back(&r);
   }
   std::erase_if(entries_, [this](const entry& e) {
@@ -184,8 +198,9 @@ tick quarantine::end_of_refusal(const entry& e) const {
 void quarantine::add_type_entry(const std::vector<const death_report*>& at_one_place) {
   constexpr tick simultaneous_ms = 5'000, probation_ms = 10 * minute_ms;
   // The client of a dynamic child has to reconnect between its crashes, which takes longer.
+  const suspect& blamed = at_one_place.front()->blamed;
   const tick window_ms =
-      dynamic_groups_.contains(at_one_place.front()->blamed.group) ? probation_ms : minute_ms;
+      blamed.is_connection() || dynamic_groups_.contains(blamed.group) ? probation_ms : minute_ms;
   std::size_t openings = 0, last = 0;
   std::size_t first = 0;  // the report that began the present refusal
   for (std::size_t i = crashes_for_type - 1; i < at_one_place.size(); ++i) {

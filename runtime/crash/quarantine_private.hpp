@@ -51,6 +51,9 @@ class quarantine {
   void note_dynamic(const std::string& group);
   /// Ends the entries that this report belongs to, or all. Returns how many there were.
   std::size_t release(std::optional<std::uint32_t> report);
+  /// The trial of a connection lasts until its actor has ended, because the crash may be in its
+  /// cleanup. Without this call, another trial is admitted after a minute.
+  void on_trial_connection_ended(const suspect& x, tick now);
   /// Ends the entries whose trial the process has survived. False: there were none.
   bool finish_trials(tick now);
 
@@ -70,8 +73,10 @@ class quarantine {
     tick happened = 0;
     std::uint64_t last_address = 0;
     std::optional<tick> trial{};
+    tick trial_connection_until = 0;  ///< 0: none has been admitted
   };
 
+  bool is_on_trial(const entry& e, tick now) const;
   void evict_for(std::size_t pool);
   bool has_entry(const std::string& group) const;
   void derive_entries();

@@ -45,7 +45,7 @@ raw_report::file raw_report::encoded(const crash_registry::identity& of) const n
   for (const std::string_view each : {signal, detail, who.actor.view(), who.event.view()})
     to.text(each);
   to.array(fields_of_suspect);
-  for (const std::string_view each : {who.group.view(), who.key.view(), who.event.view()})
+  for (const std::string_view each : {who.group.view(), who.key.view(), who.blamed_event()})
     to.text(each);
   to.number(who.payload);
   to.number(stack.place);
