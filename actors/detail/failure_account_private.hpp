@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/failing_starts_private.hpp>
 #include <coppice/actors/detail/failure_type_private.hpp>
 #include <coppice/actors/detail/recent_failures_private.hpp>
+#include <coppice/actors/detail/status_board_private.hpp>
 #include <coppice/actors/event.hpp>
 #include <coppice/actors/exit_reason.hpp>
 #include <coppice/actors/result.hpp>
@@ -72,6 +73,7 @@ class failure_account {
   /// One for each group, the newest first.
   std::vector<failure_sample> latest(failure_type type) const;
   std::vector<failing_starts::streak> failed_starts(tick now);
+  status_board& board() noexcept { return board_; }
 
  private:
   struct alignas(64) tally {
@@ -91,6 +93,7 @@ class failure_account {
   std::atomic<bool> has_failing_starts_{false};
   mutable std::mutex mutex_;
   failing_starts starts_;
+  status_board board_;
 };
 
 /// Records it in the account of its actor's system.

@@ -25,7 +25,8 @@ enum class failure_type : std::uint8_t {
   response,  ///< with a 5xx status
   frame,  ///< answered with a 5xx status
   one_way_error,  ///< returned for a timer or a one-way message
-  extra_retry  ///< for an operator or a new build
+  extra_retry,  ///< for an operator or a new build
+  connection  ///< the actor of an accepted TCP connection could not start, or has crashed
 };
 
 struct failure_traits {
@@ -35,7 +36,7 @@ struct failure_traits {
 };
 
 /// By `failure_type`.
-inline constexpr std::array<failure_traits, 14> failure_types{{
+inline constexpr std::array<failure_traits, 15> failure_types{{
     {"crash", "an actor has crashed", log_level::off},
     {"delivery_crash", "an actor has crashed in a delivery", log_level::off},
     {"start", "an actor has failed to start", log_level::off},
@@ -50,6 +51,7 @@ inline constexpr std::array<failure_traits, 14> failure_types{{
     {"frame", "a WebSocket frame was answered with a server error", log_level::info},
     {"one_way_error", "a timer or one-way message has ended with an error", log_level::warning},
     {"extra_retry", "an extra retry has failed", log_level::info},
+    {"connection", "a TCP connection has failed", log_level::info},
 }};
 
 constexpr const failure_traits& traits_of(failure_type type) noexcept {

@@ -305,6 +305,16 @@ groups:
             is {{ $value | humanizeDuration }}.
           runbook_url: docs/operating/alerts.md#coppicehttpslow
 
+      # The node judges the share of failed connections, because it can leave out health probes.
+      - alert: CoppiceTcpErrors
+        expr: max by (job, subject) (coppice_problem{kind="tcp_errors"}) == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "TCP connections to {{ $labels.subject }} in {{ $labels.job }} are failing."
+          runbook_url: docs/operating/alerts.md#coppicetcperrors
+
       - alert: CoppiceProcessCrashed
         expr: time() - max by (job, member) (coppice_last_crash_timestamp_seconds > 0) < 900
         labels:

@@ -75,9 +75,9 @@ json::object histogram_of(const metric_list& all, std::string_view metric) {
 
 void add_metrics(const metric_list& all, json::object& to) {
   using type = detail::failure_type;
-  const std::int64_t other_failures =
-      failures_of(all, {type::start, type::retry_later, type::delivery, type::reminder,
-                        type::postponed, type::refusal, type::quarantine, type::one_way_error});
+  const std::int64_t other_failures = failures_of(
+      all, {type::start, type::retry_later, type::delivery, type::reminder, type::postponed,
+            type::refusal, type::quarantine, type::one_way_error, type::connection});
   to["counters"] = json::object{{"http_responses", total_of(all, "coppice_http_responses_total")},
                                 {"messages", total_of(all, "coppice_messages_total")},
                                 {"http_errors", failures_of(all, {type::response, type::frame})},

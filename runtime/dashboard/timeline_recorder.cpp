@@ -62,7 +62,8 @@ void timeline_recorder::on_failure(const detail::failed_work& failure) noexcept 
   // These come in floods during an overload, and must not push out the other failures.
   const bool is_refusal =
       failure.type == failure_type::refusal || failure.type == failure_type::quarantine ||
-      failure.type == failure_type::response || failure.type == failure_type::frame;
+      failure.type == failure_type::response || failure.type == failure_type::frame ||
+      failure.type == failure_type::connection;
   if (const event_kind kind = is_refusal ? event_kind::refusal : event_kind::failure; admit(kind))
     keep({kind, failure.where.path(),
           std::string{traits_of(failure.type).headline} + ": " + failure.cause_text(),

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The list of a node's problems, from which its status, its dashboard and its alert are derived.
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
+#include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
@@ -11,6 +13,18 @@
 #include <utility>
 
 namespace coppice {
+
+namespace {
+
+void add_findings(detail::core& core, const std::string& node, http::node_status& to) {
+  for (const detail::status_finding& one : core.failures->board().findings(core.clock.read())) {
+    to.warnings.push_back(
+        detail::escaped("on node " + node + ", " + one.text, detail::escape_style::line));
+    if (!one.problem.empty()) to.problems.push_back({one.problem, one.subject, to.warnings.back()});
+  }
+}
+
+}  // namespace
 
 api_view::problem_list api_view::outages() const {
   problem_list all;
@@ -42,6 +56,7 @@ void api_view::add_problems(http::node_status& to) const {
     to.warnings.push_back(one.text);
     to.problems.push_back(std::move(one));
   }
+  add_findings(detail::core_of(*of_.home), of_.options.node, to);
   const auto warn = [&to](const char* kind, const std::string& text) {
     to.warnings.push_back(text);
     to.problems.push_back({kind, {}, text});

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/tcp/connection_recorder_private.hpp>
 #include <coppice/runtime/tcp/listener.hpp>
 #include <coppice/runtime/tcp/socket_registry_private.hpp>
 
@@ -32,6 +33,7 @@ class acceptor {
   void remember(const socket_ptr& core);
 
   const std::shared_ptr<socket_profile> profile_;
+  const std::shared_ptr<connection_recorder> recorder_;
   detail::socket_registry& registry_;
   const ref<accepted> supervisor_;
   const std::size_t limit_;

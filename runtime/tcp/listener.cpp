@@ -4,6 +4,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/tcp/acceptor_private.hpp>
 #include <coppice/runtime/tcp/socket_registry_private.hpp>
+#include <coppice/runtime/wire/credential_watch_private.hpp>
 
 #include <utility>
 
@@ -17,6 +18,8 @@ struct listener::open_port {
 listener::listener(const listener_options& options, const ref<accepted>& connections)
     : address_(options.address),
       acceptor_(std::make_shared<acceptor>(*cell_, options, connections)) {
+  wire::watch_credentials(
+      *cell_, {options.tls_ca, options.tls_certificate, options.tls_key, false, options.tls_crl});
   follow_drain(*this);
   if (!is_draining(*this)) listen();
 }

@@ -12,6 +12,8 @@
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
+#include <coppice/runtime/tcp/listener.hpp>
+#include <coppice/runtime/wire/certificates.hpp>
 
 #include <doctest/doctest.h>
 
@@ -22,6 +24,8 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
+#include <filesystem>
+#include <fstream>
 #include <map>
 #include <sstream>
 #include <stdexcept>
@@ -87,6 +91,19 @@ class booking : public durable<total, order> {
   const ref<order>& group_;
 };
 
+struct broken_terminal : actor<tcp::frame> {
+  explicit broken_terminal(const tcp::accepted&) { throw std::runtime_error{"no such\nterminal"}; }
+  void on(const tcp::frame&) {}
+};
+
+unique_fd connect_to(const std::string& address) {
+  unique_fd socket{::socket(AF_INET, SOCK_STREAM, 0)};
+  const auto port = static_cast<std::uint16_t>(std::stoi(address.substr(address.find(':') + 1)));
+  const sockaddr_in to{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+  REQUIRE(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0);
+  return socket;
+}
+
 using kind_counts = std::map<std::string, int>;
 
 /// One node, which retries nothing within a test, except the starts of `fragile`.
@@ -110,6 +127,8 @@ struct failing_shop {
       api.socket<order>("/socket", plain);
       top.add<http::listener>("listener", http::listener_options{address},
                               top.add<http::router>("api", api));
+      top.add<tcp::listener>("port", tcp::listener_options{tcp_address},
+                             top.dynamic<broken_terminal, tcp::accepted>("terminals"));
     });
   }
 
@@ -121,10 +140,7 @@ struct failing_shop {
     REQUIRE(http::post({.address = address, .path = "/orders", .deadline = 60s}, json_of(outcome)));
   }
   void send_frame(const std::string& outcome) const {
-    const unique_fd socket{::socket(AF_INET, SOCK_STREAM, 0)};
-    const auto port = static_cast<std::uint16_t>(std::stoi(address.substr(address.find(':') + 1)));
-    const sockaddr_in to{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
-    REQUIRE(::connect(socket.get(), reinterpret_cast<const sockaddr*>(&to), sizeof to) == 0);
+    const unique_fd socket = connect_to(address);
     const auto exchange = [&socket](const std::string& bytes) {
       std::array<char, 1'000> answer{};
       REQUIRE(::send(socket.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL) > 0);
@@ -183,6 +199,7 @@ struct failing_shop {
 
   std::atomic<bool> fails_to_start{true};
   const std::string address = test_ports::free_address();
+  const std::string tcp_address = test_ports::free_address();
   tools::shop_cluster cluster;
   node* alpha = nullptr;
   ref<order> plain, slow, jobs, slow_jobs, bookings, broken, fragile, rejecting;
@@ -239,6 +256,8 @@ std::vector<failure_case> failure_cases() {
        {{"delivery", 1}, {"extra_retry", 1}}, "an extra retry has failed", 1},
       {"failed start", [](shop& s) { s.activate(s.broken); },
        {{"start", 1}}, "no such zone", 1},
+      {"failed start of a connection", [](shop& s) { connect_to(s.tcp_address); },
+       {{"connection", 1}}, "a TCP connection has failed", 1},
       {"refusal", [](shop& s) { s.ask_during_restart(); },
        {{"crash", 1}, {"refusal", 1}}, "is being restarted", 1, false},
       {"quarantine", [](shop& s) { s.ask_quarantined(); },
@@ -260,15 +279,15 @@ void check_counters(const failing_shop& shop, kind_counts n) {
   const std::string counters = "/nodes/0/summary/counters/";
   CHECK(overview[counters + "crashes"] == crashes);
   CHECK(overview[counters + "http_errors"] == n["response"] + n["frame"]);
-  CHECK(overview[counters + "other_failures"] == n["start"] + n["retry_later"] + n["delivery"] +
-                                                     n["reminder"] + n["postponed"] + n["refusal"] +
-                                                     n["quarantine"] + n["one_way_error"]);
+  CHECK(overview[counters + "other_failures"] ==
+        n["start"] + n["retry_later"] + n["delivery"] + n["reminder"] + n["postponed"] +
+            n["refusal"] + n["quarantine"] + n["one_way_error"] + n["connection"]);
 }
 
 double failures_seen_by_watch(const failing_shop& shop) {
   const command::watched_counters seen = command::read_counters(shop.metrics());
   return seen.crashes + seen.responses.failed + seen.frames.failed + seen.deliveries.failed +
-         static_cast<double>(seen.failing_starts.size());
+         seen.connections.failed + static_cast<double>(seen.failing_starts.size());
 }
 
 }  // namespace
@@ -332,4 +351,57 @@ TEST_CASE("an actor that keeps failing to start is a problem of a ready node, un
   shop.fails_to_start = false;
   REQUIRE(tools::eventually([&] { return shop.row().missing.empty(); }));
   CHECK_FALSE(shop.row().has_problems);
+}
+
+TEST_CASE("TCP connections that keep failing are a problem of a ready node") {
+  failing_shop shop;
+  for (int i = 0; i < 10; ++i) connect_to(shop.tcp_address);
+  REQUIRE(tools::eventually([&] { return shop.row().has_problems; }));
+  CHECK(shop.row().ready);
+  CHECK(mentions(shop.status(), "10 of 10 TCP connections to /shop/port failed to start"));
+  CHECK_FALSE(mentions(shop.status(), "\nterminal"));
+  CHECK(mentions(shop.metrics(), R"(coppice_problem{kind="tcp_errors",subject="/shop/port"} 1)"));
+}
+
+TEST_CASE("the status shows a listener's damaged TLS files and failed handshakes, but no probes") {
+  tools::shop_cluster cluster;
+  cluster.config.nodes.resize(1);
+  const std::filesystem::path files = cluster.folder.path / "clients";
+  wire::create_authority(files, "clients").value();
+  const wire::issued_certificate own = wire::issue_certificate(files, "server").value();
+  const std::string address = test_ports::free_address();
+  cluster.start("alpha", [own, address](children& top) {
+    const tcp::listener_options port{
+        .address = address, .tls_certificate = own.certificate, .tls_key = own.key};
+    top.add<tcp::listener>("port", port, top.dynamic<broken_terminal, tcp::accepted>("terminals"));
+    const http::listener_options web{
+        .address = "127.0.0.1:0", .tls_certificate = own.certificate, .tls_key = own.key};
+    http::routes api;
+    api.post<order>("/orders", top.add<teller>("teller"));
+    top.add<http::listener>("web", web, top.add<http::router>("api", api));
+  });
+  const auto row = [&] { return command::look_at_all(cluster.config).at(0); };
+  const auto shows = [&](const char* text) {
+    return mentions(command::status_table({row()}), text);
+  };
+
+  std::ofstream{own.key} << "damaged";
+  CHECK(row().has_problems);
+  CHECK(shows("/shop/port cannot use its TLS files"));
+  CHECK(shows("/shop/web cannot use its TLS files"));
+  const auto yesterday = std::chrono::system_clock::now() - 24h;
+  wire::issue_certificate(files, "server", {yesterday, 1h, true}).value();
+  CHECK(shows("has expired; renew it"));
+  wire::issue_certificate(files, "server", {.overwrite = true}).value();
+  CHECK_FALSE(shows("TLS files"));
+
+  for (int i = 0; i < 30; ++i) {
+    const linger resets{i % 2, 0};  // as HAProxy's probes do
+    REQUIRE(::setsockopt(connect_to(address).get(), SOL_SOCKET, SO_LINGER, &resets,
+                         sizeof resets) == 0);
+  }
+  for (int i = 0; i < 10; ++i)
+    REQUIRE(::send(connect_to(address).get(), "plain text", 10, MSG_NOSIGNAL) > 0);
+  CHECK(tools::eventually([&] { return shows("10 of 10 TCP connections to /shop/port viol"); }));
+  CHECK_FALSE(row().has_problems);
 }

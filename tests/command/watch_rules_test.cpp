@@ -44,6 +44,26 @@ TEST_CASE("frames are judged apart from requests, and an earlier release's error
   CHECK_FALSE(is_worse(earlier_release, broken));
 }
 
+TEST_CASE("TCP connections count against a build only if their actors fail to start") {
+  const auto with_starts = [](int started, int failed) {
+    const std::string series = "\ncoppice_tcp_starts_total{listener=\"/l\",outcome=";
+    const watched_counters now = read_counters(
+        "coppice_failures_total{kind=\"connection\"} 0\n"
+        "coppice_tcp_closed_total{listener=\"/l\",reason=\"frame_too_large\"} 9000" +
+        series + "\"started\"} " + std::to_string(started) + series + "\"failed\"} " +
+        std::to_string(failed));
+    return increase({{"a", {}}}, {{"a", now}}).at("a");
+  };
+  CHECK(judge_failures({}, {{"a", with_starts(0, 30)}}, "a").starts_with("30 of 30 TCP conn"));
+  CHECK_FALSE(is_worse(with_starts(50, 0), with_starts(100, 4)));
+  CHECK_FALSE(is_worse(with_starts(0, 30), with_starts(0, 30)));
+
+  const watched_counters earlier_release = read_counters(
+      "coppice_tcp_closed_total{listener=\"/l\",reason=\"start_failed\"} 30\n"
+      "coppice_tcp_closed_total{listener=\"\",reason=\"closed\"} 9000\n");
+  CHECK_FALSE(is_worse(earlier_release, with_starts(0, 30)));
+}
+
 TEST_CASE("crashes in deliveries do not count, unless an earlier release cannot tell them apart") {
   const std::string crashes = "coppice_crashes_total 9\n";
   CHECK(is_worse({1}, read_counters(crashes)));

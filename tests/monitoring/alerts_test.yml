@@ -461,6 +461,22 @@ tests:
               summary: "WebSocket in shop answers 10% of requests with 5xx."
               runbook_url: docs/operating/alerts.md#coppicehttperrors
 
+  - name: TCP connections that keep failing count; a short outage and refusals do not
+    interval: 1m
+    input_series:
+      - {series: 'coppice_problem{job="shop",instance="a:1",kind="tcp_errors",subject="/bad"}', values: 1x8}
+      - {series: 'coppice_problem{job="shop",instance="a:1",kind="tcp_errors",subject="/good"}', values: 1 1 stale}
+      - {series: 'coppice_problem{job="shop",instance="a:1",kind="tcp_refusals",subject="/full"}', values: 1x8}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: CoppiceTcpErrors, exp_alerts: []}
+      - eval_time: 6m
+        alertname: CoppiceTcpErrors
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, subject: /bad}
+            exp_annotations:
+              summary: "TCP connections to /bad in shop are failing."
+              runbook_url: docs/operating/alerts.md#coppicetcperrors
+
   - name: a singleton that fails to start on one node after another counts
     interval: 1m
     input_series:

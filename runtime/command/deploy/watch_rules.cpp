@@ -39,6 +39,7 @@ std::string rounded(double x) { return std::to_string(std::llround(x)); }
 
 const char* unit_of(counts_member what) {
   if (what == &watched_counters::frames) return " WebSocket frames";
+  if (what == &watched_counters::connections) return " TCP connections";
   return what == &watched_counters::responses ? " HTTP requests" : " deliveries";
 }
 
@@ -115,6 +116,7 @@ watched_counters read_counters(std::string_view metrics) {
   watched_counters found;
   std::map<std::string, double> failures;  // by kind
   std::optional<double> crashed_requests;
+  outcome_counts accepted;  // TCP connections, as release 0.6 counts them
   std::istringstream lines{std::string{metrics}};
   for (std::string line; std::getline(lines, line);) {
     const std::string name = line.substr(0, line.find_first_of("{ "));
@@ -133,11 +135,17 @@ watched_counters read_counters(std::string_view metrics) {
       count(found.frames, false);
       if (first_label(line) == "error") found.frames.unclassified = value;
     }
+    if (name == "coppice_tcp_starts_total")
+      count(found.connections, line.find("outcome=\"failed\"") != std::string::npos);
+    if (name == "coppice_tcp_closed_total" && !first_label(line).empty())
+      count(accepted, line.find("reason=\"start_failed\"") != std::string::npos);
     if (name == "coppice_failures_total") failures[first_label(line)] = value;
     if (name == "coppice_consumer_requests_crashed_total") crashed_requests = value;
     if (name == "coppice_unreadable_messages_total") found.unreadable = value;
     if (name == "coppice_failing_starts") found.failing_starts[first_label(line)] = value;
   }
+  if (!failures.contains(std::string{traits_of(detail::failure_type::connection).name}))
+    found.connections = {.all = accepted.all, .unclassified = accepted.failed};
   if (failures.empty()) return found;  // the node runs an earlier release
   found.crashes = failures[std::string{traits_of(detail::failure_type::crash).name}];
   found.extra_retries = failures[std::string{traits_of(detail::failure_type::extra_retry).name}];
@@ -160,6 +168,7 @@ cluster_counters increase(const cluster_counters& from, const cluster_counters& 
     all[name] = {now.seconds - then.seconds, minus(now.responses, then.responses),
                  minus(now.deliveries, then.deliveries), now.crashes - then.crashes,
                  minus(now.frames, then.frames)};
+    all[name].connections = minus(now.connections, then.connections);
     all[name].extra_retries = now.extra_retries - then.extra_retries;
     all[name].crashed_requests = now.crashed_requests - then.crashed_requests;
     all[name].unreadable = now.unreadable - then.unreadable;
@@ -176,13 +185,14 @@ watched_counters start_of_watch(const watch_baseline& before, const std::string&
   return {.seconds = ready.seconds,
           .responses = ready.responses,
           .crashes = std::min(ready.crashes, earlier_crashes),
-          .frames = ready.frames};
+          .frames = ready.frames,
+          .connections = ready.connections};
 }
 
 std::string judge_failures(const watch_baseline& before, const cluster_counters& watched,
                            const std::string& node, evidence_level needed) {
-  for (const counts_member what :
-       {&watched_counters::responses, &watched_counters::frames, &watched_counters::deliveries})
+  for (const counts_member what : {&watched_counters::responses, &watched_counters::frames,
+                                   &watched_counters::deliveries, &watched_counters::connections})
     for (const std::string& of : {node, std::string{}})
       if (std::string evidence = judge_share(before, watched, what, of, needed); !evidence.empty())
         return evidence;

@@ -30,8 +30,11 @@ struct watched_counters {
   double crashed_requests = 0;  ///< of the handlers of deliveries
   double unreadable = 0;  ///< deliveries whose messages its build cannot read
   bool reports_starts = false;  ///< false: it runs a release without `failing_starts`
+  outcome_counts connections{};  ///< the starts of the actors of its accepted TCP connections
 
-  double traffic() const noexcept { return responses.all + deliveries.all + frames.all; }
+  double traffic() const noexcept {
+    return responses.all + deliveries.all + frames.all + connections.all;
+  }
 };
 /// From the text of `/metrics`.
 watched_counters read_counters(std::string_view metrics);

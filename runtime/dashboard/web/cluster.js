@@ -88,6 +88,7 @@ const viewFor = {
   overdue_handler: 'timeline',
   unreadable: 'timeline',
   http_errors: 'timeline',
+  tcp_errors: 'timeline',
   start_failing: 'timeline',
 };
 
