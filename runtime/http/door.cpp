@@ -13,6 +13,7 @@
 #include <coppice/runtime/http/origin_registry_private.hpp>
 #include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/slot_queue_private.hpp>
+#include <coppice/runtime/wire/credential_watch_private.hpp>
 #include <coppice/runtime/wire/tls_expiry_private.hpp>
 
 #include <algorithm>
@@ -167,6 +168,7 @@ door::door(const door_options& options, ref<request> to)
   };
   server_ = std::make_unique<server>(std::move(settings), server::later_handler{take});
   server_->start().value();
+  wire::watch_credentials(*cell_, {{}, options_.tls_certificate, options_.tls_key});
   log(*this, "listens", {{"address", server_->address()}});
 }
 
