@@ -24,7 +24,7 @@ struct client_link {
   /// Unlike `stream::push`, it drops nothing. The caller bounds what waits. An answer may follow
   /// the end of the stream, which a topic can cause while a frame is in flight.
   static void push(http::stream& x, std::string_view record) {
-    const std::lock_guard lock{x.guard_};
+    std::unique_lock lock{x.guard_};
     // An event stream's records are the user's JSON, which can begin like an answer.
     const bool answers_frame = x.format() == http::stream_format::json_lines && is_answer(record);
     if (x.detached_ || x.disconnect_ || (x.ended_ && !answers_frame)) return;
@@ -33,7 +33,7 @@ struct client_link {
       x.link_->waiting_answer_bytes += record.size();
       x.capacity_ += record.size();
     }
-    if (x.wake_ && x.in_flight_ == 0) x.wake_();
+    x.finish_push(std::move(lock));
   }
   /// Ends the stream of a client that the router no longer serves.
   static void release(http::stream& x, std::uint16_t code) {

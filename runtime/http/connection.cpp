@@ -62,6 +62,14 @@ connection::connection(server::implementation& home, tcp::socket socket, bool is
 }
 
 void connection::begin() {
+  buffers_ = std::make_shared<connection_buffers>(home_.budget,
+                                                  [office = home_.office, weak = weak_from_this()] {
+                                                    const std::lock_guard lock{office->guard};
+                                                    if (!office->context) return;
+                                                    asio::post(*office->context, [weak] {
+                                                      if (const auto me = weak.lock()) me->close();
+                                                    });
+                                                  });
   expect_request(is_surplus_ ? surplus_time : limits().request_deadline);
   if (is_surplus_) phase_ = phase::reading;  // so that a silent client gets a response too
   if (home_.tls) secure();
@@ -73,10 +81,24 @@ void connection::close() {
   phase_ = phase::closed;
   at_work(false);
   if (records_) records_->detach();
+  if (buffers_->is_released()) {
+    error_code ignored;  // a reset also frees the kernel's buffer
+    channel_->socket().set_option(tcp::socket::linger{true, 0}, ignored);
+    home_.on_released(peer_);
+  }
   channel_->close();
   home_.surplus.erase(this);
   home_.open.erase(shared_from_this());
   if (auto f = std::exchange(afterwards_, nullptr)) f();
+}
+
+/// Leaves out the room for one read, which every connection has, and the part of a request's body
+/// that is only reserved.
+void connection::count_buffers() {
+  const std::size_t input = buffer_.capacity() - std::min(buffer_.capacity(), most_read) +
+                            (parser_ ? parser_->get().body().size() : 0);
+  buffers_->set(connection_buffers::part::messages, input + body_.capacity());
+  buffers_->enforce();
 }
 
 void connection::on_tick(clock::time_point now) {
@@ -178,6 +200,7 @@ void connection::expect_request(milliseconds within) {
 void connection::read() {
   const std::size_t room = buffer_.max_size() - buffer_.size();
   if (room == 0) return refuse(400, "invalid HTTP/1.1 request: a line is too long", {});
+  count_buffers();
   channel_->read(buffer_.prepare(std::min(room, most_read)),
                  [me = shared_from_this()](error_code failed, std::size_t n) {
                    if (me->phase_ == phase::closed) return;
@@ -350,6 +373,7 @@ request connection::request_head() const {
 
 void connection::handle_request() {
   std::string body = std::move(parser_->release().body());
+  count_buffers();
   const auto& message = *header_;
   const bool keep = keep_, with_body = with_body_;
   const auto refuse_this = [&](response no) {
@@ -503,6 +527,7 @@ void connection::report_response(unsigned status) const {
 
 template <class Then>
 void connection::write(std::string_view first, std::string_view second, Then then) {
+  count_buffers();
   writing_ = true;
   deadline_ = clock::now() + limits().write_deadline;
   const std::string_view now = second.substr(0, most_written), rest = second.substr(now.size());
@@ -536,6 +561,7 @@ bool connection::has_left() {
 void connection::on_written() {
   at_work(false);
   std::string{}.swap(body_);  // an assignment would keep its memory
+  count_buffers();
   if (auto f = std::exchange(afterwards_, nullptr)) f();
   if (phase_ == phase::closed) return;
   if (!keep_ || home_.ending) return drain();
@@ -570,6 +596,11 @@ void connection::end_stream() {
   if (phase_ == phase::upgraded) session_->leave();
 }
 
+void connection::attach_stream(std::function<void()> wake) {
+  buffers_->attach(records_);
+  records_->attach(limits().stream_bytes, buffers_, std::move(wake));
+}
+
 void connection::upgrade(std::shared_ptr<stream> lines) {
   if (buffer_.size() > 0)  // RFC 6455, 4.1
     return refuse(400, "data has arrived before the end of the WebSocket handshake",
@@ -577,24 +608,25 @@ void connection::upgrade(std::shared_ptr<stream> lines) {
   phase_ = phase::upgraded;
   report_response(101);
   records_ = std::move(lines);
-  session_ =
-      websocket_session::accept(channel_, *header_, records_, limits(), [weak = weak_from_this()] {
-        if (const auto me = weak.lock()) me->close();
-      });
-  records_->attach(limits().stream_bytes, [&at = home_.context, weak = std::weak_ptr{session_}] {
+  session_ = websocket_session::accept(channel_, *header_, records_, buffers_, limits(),
+                                       [weak = weak_from_this()] {
+                                         if (const auto me = weak.lock()) me->close();
+                                       });
+  attach_stream([&at = home_.context, weak = std::weak_ptr{session_}] {
     asio::post(at, [weak] {
       if (const auto session = weak.lock()) session->flush();
     });
   });
   header_.reset();
   buffer_.shrink_to_fit();
+  count_buffers();
   if (home_.ending) session_->leave();
 }
 
 void connection::begin_stream() {
   phase_ = phase::streaming;
   if (home_.ending) records_->end();
-  records_->attach(limits().stream_bytes, [&at = home_.context, weak = weak_from_this()] {
+  attach_stream([&at = home_.context, weak = weak_from_this()] {
     asio::post(at, [weak] {
       const auto me = weak.lock();
       if (me && me->phase_ == phase::streaming && !me->writing_) me->write_stream();
@@ -629,6 +661,7 @@ void connection::write_records(std::string records, bool last) {
   if (last && chunked_) body_ += "0\r\n\r\n";
   write(head_, body_, [this, last] {
     std::string{}.swap(body_);
+    count_buffers();
     if (!last) return write_stream();
     records_->detach();
     at_work(false);

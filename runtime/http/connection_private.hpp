@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/http/connection_buffers_private.hpp>
 #include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/server_private.hpp>
 #include <coppice/runtime/http/websocket_private.hpp>
@@ -57,6 +58,7 @@ class connection : public std::enable_shared_from_this<connection> {
   static std::size_t buffer_bytes(const http::limits& l) { return l.header_bytes + l.body_bytes; }
   const http::limits& limits() const noexcept { return home_.options.limits; }
 
+  void count_buffers();
   void secure();
   void expect_request(std::chrono::milliseconds within);
   void read();
@@ -86,6 +88,7 @@ class connection : public std::enable_shared_from_this<connection> {
   void at_work(bool now) noexcept;
   bool has_left();
   void drain();
+  void attach_stream(std::function<void()> wake);
   void begin_stream();
   void upgrade(std::shared_ptr<stream> lines);
   void write_stream();
@@ -117,6 +120,7 @@ class connection : public std::enable_shared_from_this<connection> {
   bool busy_ = false;
   bool is_privileged_ = false;  ///< the client of the current request may POST
   std::string head_, body_;  ///< of the response
+  std::shared_ptr<connection_buffers> buffers_;
   std::shared_ptr<stream> records_;
   std::shared_ptr<websocket_session> session_;
   std::function<void()> afterwards_;

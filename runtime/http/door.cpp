@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/time.hpp>
+#include <coppice/runtime/base/buffer_budget_private.hpp>
 #include <coppice/runtime/http/answer_recorder_private.hpp>
 #include <coppice/runtime/http/detail/request_traits.hpp>
 #include <coppice/runtime/http/door_metrics_private.hpp>
@@ -74,6 +75,24 @@ constexpr milliseconds departure_poll_interval{50};
 constexpr milliseconds crowded_time{10'000};
 /// How many preflights of allowed origins may be in flight beyond `max_in_flight`.
 constexpr std::uint32_t extra_preflights = 32;
+
+/// Counts the clients that are disconnected for lack of memory, and logs one every 10 s.
+auto release_reporter(const door& listener, detail::cell& here) {
+  detail::metric_series& closes = here.home().metrics.own(
+      detail::metric_kind::counter, "coppice_http_low_memory_closes_total",
+      "Connections that were reset because their buffers did not fit the node's memory limit.",
+      {{"door", here.path()}});
+  return [&listener, &closes,
+          quiet_until = server_clock::time_point{}](const std::string& peer) mutable {
+    closes.add(1);
+    if (server_clock::now() < quiet_until) return;
+    quiet_until = server_clock::now() + std::chrono::seconds{10};
+    log(listener, log_level::warning,
+        "resets the connections with the largest buffers to stay within the node's memory limit; "
+        "look for stalled clients, or raise the limit",
+        {{"peer", peer}});
+  };
+}
 
 }  // namespace
 
@@ -166,6 +185,7 @@ door::door(const door_options& options, ref<request> to)
     wire::set_expiry(to, {{"certificate", "listener"}, {"door", path}}, at);
   };
   server_ = std::make_unique<server>(std::move(settings), server::later_handler{take});
+  server_->limit_buffers(detail::buffer_budget::of(cell_->home()), release_reporter(*this, *cell_));
   server_->start().value();
   log(*this, "listens", {{"address", server_->address()}});
 }

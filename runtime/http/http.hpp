@@ -16,6 +16,10 @@
 #include <utility>
 #include <vector>
 
+namespace coppice::detail {
+class buffer_budget;
+}
+
 /// HTTP `request` and `response`, the types that actors, routes and the HTTP clients exchange, and
 /// the HTTP/1.1 `server` behind both a service's listener and a node's health, metrics and
 /// management API. All of the server's resources are bounded. By default, without a token or
@@ -208,7 +212,14 @@ class server {
 
  private:
   friend class connection;
+  friend class door;
   struct implementation;
+
+  /// Counts the connections' buffers in `budget`. Call it before `start`. `on_released` gets the
+  /// address of each client that the budget has disconnected, on the server's thread.
+  void limit_buffers(std::shared_ptr<detail::buffer_budget> budget,
+                     std::function<void(const std::string&)> on_released);
+
   std::unique_ptr<implementation> impl_;
 };
 

@@ -6,7 +6,9 @@
 #include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
+#include <netinet/tcp.h>
 #include <signal.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -25,6 +27,9 @@ using boost::system::error_code;
 namespace {
 
 constexpr std::size_t max_surplus_connections = 64;
+/// Without this limit, the kernel takes up to 4 MiB for a client that does not read. That memory
+/// counts towards a cgroup's limit, but the server cannot see who holds it.
+constexpr int kernel_unsent_bytes = 128 * 1024;
 
 }  // namespace
 
@@ -108,6 +113,8 @@ void server::implementation::admit(int descriptor) {
   if (!socket.is_open()) return void(::close(descriptor));
   counted.connections.fetch_add(1, std::memory_order_relaxed);
   socket.set_option(tcp::no_delay{true}, ignored);
+  ::setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kernel_unsent_bytes,
+               sizeof kernel_unsent_bytes);
   const bool is_surplus =
       open.size() - surplus.size() >= options.limits.connections && !make_room();
   if (is_surplus) {
@@ -193,6 +200,12 @@ server::server(server_options options, later_handler handle)
 }
 
 server::~server() { stop(); }
+
+void server::limit_buffers(std::shared_ptr<detail::buffer_budget> budget,
+                           std::function<void(const std::string&)> on_released) {
+  impl_->budget = std::move(budget);
+  impl_->on_released = std::move(on_released);
+}
 
 result<void> server::start() {
   implementation& me = *impl_;

@@ -79,6 +79,8 @@ struct server::implementation {
   const handler handle;
   later_handler handle_later;  ///< if set, used instead of `handle`
   const std::shared_ptr<way_back::office> office = std::make_shared<way_back::office>();
+  std::shared_ptr<detail::buffer_budget> budget;  ///< null: buffers are not counted
+  std::function<void(const std::string&)> on_released;
   wire::socket_options files;
   std::optional<wire::tls_files> tls;
   bool loopback = true;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/stream.hpp>
 
+#include <coppice/runtime/http/connection_buffers_private.hpp>
+
 #include <utility>
 
 namespace coppice::http {
@@ -17,8 +19,17 @@ void stream::tell_gap() {
   if (lost_ > 0) append("{\"lost\":" + std::to_string(std::exchange(lost_, 0)) + '}');
 }
 
+void stream::count_waiting() {
+  if (buffers_) buffers_->set(connection_buffers::part::records, waiting_.capacity());
+}
+
+void stream::discard_waiting() {
+  std::string{}.swap(waiting_);  // an assignment would keep its memory
+  count_waiting();
+}
+
 bool stream::push(std::string_view record) {
-  std::lock_guard lock{guard_};
+  std::unique_lock lock{guard_};
   if (ended_ || detached_) return false;
   const std::size_t used = waiting_.size() + in_flight_;
   if (used > 0 && used + record.size() > capacity_) {
@@ -27,9 +38,17 @@ bool stream::push(std::string_view record) {
   }
   tell_gap();
   append(record);
+  finish_push(std::move(lock));
+  return true;
+}
+
+void stream::finish_push(std::unique_lock<std::mutex> lock) {
   // Under the lock: after `detach` has returned nobody is woken any more.
   if (wake_ && in_flight_ == 0) wake_();
-  return true;
+  count_waiting();
+  const std::shared_ptr<connection_buffers> buffers = buffers_;
+  lock.unlock();
+  if (buffers) buffers->enforce();
 }
 
 void stream::end() {
@@ -41,7 +60,7 @@ void stream::end() {
 void stream::disconnect() {
   const std::lock_guard lock{guard_};
   ended_ = disconnect_ = true;
-  waiting_ = {};
+  discard_waiting();
   lost_ = 0;
 }
 
@@ -60,24 +79,30 @@ bool stream::caught_up() const {
   return waiting_.empty() && in_flight_ == 0;
 }
 
-void stream::attach(std::size_t capacity, std::function<void()> wake) {
+void stream::attach(std::size_t capacity, std::shared_ptr<connection_buffers> buffers,
+                    std::function<void()> wake) {
   std::lock_guard lock{guard_};
   capacity_ = capacity;
   wake_ = std::move(wake);
+  buffers_ = std::move(buffers);
+  count_waiting();
 }
 
 void stream::detach() {
   std::lock_guard lock{guard_};
   detached_ = true;
   wake_ = nullptr;
-  waiting_ = {};
+  discard_waiting();
+  buffers_ = nullptr;
 }
 
 std::string stream::take() {
   std::lock_guard lock{guard_};
   tell_gap();
   in_flight_ = waiting_.size();
-  return std::exchange(waiting_, {});
+  std::string taken = std::exchange(waiting_, {});
+  count_waiting();
+  return taken;
 }
 
 void stream::written() {

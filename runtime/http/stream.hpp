@@ -26,6 +26,8 @@ struct client_link;
 /// client has caught up.
 namespace coppice::http {
 
+class connection_buffers;
+
 enum class stream_format : std::uint8_t {
   json_lines,    ///< one JSON text a line; empty lines keep the connection alive
   event_stream,  ///< for browsers: server-sent events, one `data:` line each
@@ -57,7 +59,12 @@ class stream {
 
   void append(std::string_view record);
   void tell_gap();
-  void attach(std::size_t capacity, std::function<void()> wake);
+  void count_waiting();
+  void discard_waiting();
+  /// Wakes the connection. Then unlocks, because the node's budget may release this very stream.
+  void finish_push(std::unique_lock<std::mutex> lock);
+  void attach(std::size_t capacity, std::shared_ptr<connection_buffers> buffers,
+              std::function<void()> wake);
   void detach();
   /// What waits; it counts as waiting until `written`.
   std::string take();
@@ -76,6 +83,7 @@ class stream {
   bool detached_ = false;      ///< by the connection
   std::function<void()> wake_;
   std::shared_ptr<detail::client_link> link_;
+  std::shared_ptr<connection_buffers> buffers_;  ///< while attached
 };
 
 }  // namespace coppice::http

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/runtime/http/channel_stream_private.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>
+#include <coppice/runtime/http/connection_buffers_private.hpp>
 #include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/websocket_state_private.hpp>
 
@@ -20,10 +21,12 @@ class beast_session final : public websocket_session,
   using failure = boost::system::error_code;
   using action = websocket_state::action;
 
-  beast_session(std::shared_ptr<channel> over, std::shared_ptr<stream> lines, const limits& bounds,
+  beast_session(std::shared_ptr<channel> over, std::shared_ptr<stream> lines,
+                std::shared_ptr<connection_buffers> buffers, const limits& bounds,
                 std::function<void()> on_end)
       : channel_(std::move(over)),
         lines_(std::move(lines)),
+        buffers_(std::move(buffers)),
         on_end_(std::move(on_end)),
         state_({.write = bounds.write_deadline, .ping_interval = link_.ping_interval},
                clock::now()) {
@@ -46,6 +49,7 @@ class beast_session final : public websocket_session,
     if (unwritten_.empty()) {
       detail::client_link::take(*lines_).swap(batch_);  // an assignment would keep its memory
       unwritten_ = batch_;
+      count_buffers();
     }
     websocket_state::output lines;
     lines.has_line = !unwritten_.empty();
@@ -86,12 +90,22 @@ class beast_session final : public websocket_session,
     }
   }
 
+  void count_buffers() {
+    buffers_->set(connection_buffers::part::frames, frame_.size() + batch_.capacity());
+    buffers_->enforce();
+  }
+
+  /// Reads in parts, so that an unfinished message is counted.
   void read() {
-    socket_.async_read(
-        frame_, [me = shared_from_this()](failure failed, std::size_t) { me->on_read(failed); });
+    constexpr std::size_t any_size = 0;
+    socket_.async_read_some(
+        frame_, any_size,
+        [me = shared_from_this()](failure failed, std::size_t) { me->on_read(failed); });
   }
 
   void on_read(failure failed) {
+    count_buffers();
+    if (!failed && !socket_.is_message_done()) return read();
     execute(failed ? state_.on_read_failed(clock::now()) : state_.on_message(socket_.got_binary()));
   }
 
@@ -100,6 +114,7 @@ class beast_session final : public websocket_session,
     frame_.clear();
     if (constexpr std::size_t kept_bytes = 4'096; frame_.capacity() > kept_bytes)
       frame_.shrink_to_fit();
+    count_buffers();
   }
 
   void write() {
@@ -154,6 +169,7 @@ class beast_session final : public websocket_session,
 
   const std::shared_ptr<channel> channel_;
   const std::shared_ptr<stream> lines_;
+  const std::shared_ptr<connection_buffers> buffers_;
   detail::client_link& link_ = *detail::client_link::of(*lines_);
   const std::function<void()> on_end_;
   websocket_state state_;
@@ -165,9 +181,10 @@ class beast_session final : public websocket_session,
 
 std::shared_ptr<websocket_session> websocket_session::accept(
     std::shared_ptr<channel> over, const boost::beast::http::request_header<>& upgrade,
-    std::shared_ptr<stream> lines, const limits& bounds, std::function<void()> on_end) {
-  auto made =
-      std::make_shared<beast_session>(std::move(over), std::move(lines), bounds, std::move(on_end));
+    std::shared_ptr<stream> lines, std::shared_ptr<connection_buffers> buffers,
+    const limits& bounds, std::function<void()> on_end) {
+  auto made = std::make_shared<beast_session>(std::move(over), std::move(lines), std::move(buffers),
+                                              bounds, std::move(on_end));
   made->start(upgrade);
   return made;
 }

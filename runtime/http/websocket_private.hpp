@@ -14,7 +14,8 @@ class websocket_session {
   /// Completes the handshake. `on_end` must close the channel; it may be called several times.
   static std::shared_ptr<websocket_session> accept(
       std::shared_ptr<channel> over, const boost::beast::http::request_header<>& upgrade,
-      std::shared_ptr<stream> lines, const limits& bounds, std::function<void()> on_end);
+      std::shared_ptr<stream> lines, std::shared_ptr<connection_buffers> buffers,
+      const limits& bounds, std::function<void()> on_end);
   virtual ~websocket_session() = default;
 
   /// The stream has lines, or has ended.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Server-sent events over real sockets: on each of three nodes, and to a client that does not read."""
+"""Server-sent events over real sockets: on each of three nodes, and to clients that do not read."""
 import contextlib
 import http.client
 import itertools
@@ -9,10 +9,12 @@ import time
 from pathlib import Path
 from typing import Any
 
-from cluster import DEADLINE, eventually, request, require, run_scenarios
+from cluster import DEADLINE, eventually, request, require, run_scenarios, shows
 from launched import Launched
+from memory_limit import MemoryLimit
 
 BUILD = Path(sys.argv[1]).resolve()
+NOTES = "tests/examples/workers/workers_service"
 
 
 def follow(port: int, path: str) -> http.client.HTTPResponse:
@@ -65,22 +67,23 @@ def feeds() -> None:
                 require(False, "the stream was cut off at shutdown, instead of ending")
 
 
+def publish_and_read(cluster: Launched, stream: http.client.HTTPResponse, text: str) -> None:
+    status, body = request(cluster.door, "POST", "/notes/a", json.dumps({"text": text}))
+    require(200 <= status < 300, f"publishing got {status} {body}")
+    require(next_event(stream) == {"id": "a", "text": text}, "the stream lacks the note")
+
+
 def slow_reader() -> None:
-    with Launched(BUILD, "tests/examples/workers/workers_service", (1, 1), arguments=["--notes"]) as cluster:
+    with Launched(BUILD, NOTES, (1, 1), arguments=["--notes"]) as cluster:
         def slow_streams() -> str:
             lines = request(cluster.admin, "GET", "/metrics")[1].splitlines()
             return next(line for line in lines if line.startswith("coppice_http_slow_streams_total")).split()[-1]
-
-        def publish_and_read(stream: http.client.HTTPResponse, text: str) -> None:
-            status, body = request(cluster.door, "POST", "/notes/a", json.dumps({"text": text}))
-            require(200 <= status < 300, f"publishing got {status} {body}")
-            require(next_event(stream) == {"id": "a", "text": text}, "the stream lacks the note")
 
         stalled, reading = follow(cluster.door, "/notes/a/feed"), follow(cluster.door, "/notes/a/feed")
         published = 0
         while slow_streams() == "0":  # the kernel's socket buffers fill first
             require(published < 500, "the stalled client has been kept for 100 MB")
-            publish_and_read(reading, f"{published:200000}")
+            publish_and_read(cluster, reading, f"{published:200000}")
             published += 1
         require(published > 5, "the stalled client was dropped before it was 1 MiB behind")
         received = []
@@ -88,11 +91,25 @@ def slow_reader() -> None:
             while event := next_event(stalled):
                 received.append(int(event["text"]))
         require(received == list(range(len(received))), f"the stalled stream has gaps: {received}")
-        publish_and_read(reading, "still here")
-        publish_and_read(follow(cluster.door, "/notes/a/feed"), "connected again")
+        publish_and_read(cluster, reading, "still here")
+        publish_and_read(cluster, follow(cluster.door, "/notes/a/feed"), "connected again")
         require(slow_streams() == "1", "another stream has been counted as slow")
 
 
+def stalled_crowd() -> None:
+    """Each client stays below its own limit of 1 MiB, but together they exceed the node's memory."""
+    limit = MemoryLimit(BUILD / NOTES)
+    with Launched(BUILD, NOTES, (1, 1), arguments=["--notes"], settings=limit.settings) as cluster:
+        reading, *stalled = [follow(cluster.door, "/notes/a/feed") for _ in range(400)]
+        for number in range(50):
+            publish_and_read(cluster, reading, f"{number:20000}")
+        publish_and_read(cluster, follow(cluster.door, "/notes/a/feed"), "a new client")
+        limit.check_peak(cluster.pid_of("node-0"))
+        eventually(lambda: shows(cluster.log(), "resets the connections with the largest buffers"))
+        for stream in stalled:
+            stream.close()
+
+
 if __name__ == "__main__":
-    sys.exit(run_scenarios({"feeds": feeds, "slow_reader": slow_reader},
+    sys.exit(run_scenarios({"feeds": feeds, "slow_reader": slow_reader, "stalled_crowd": stalled_crowd},
                            sys.argv[2] if len(sys.argv) > 2 else None))

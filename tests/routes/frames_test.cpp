@@ -11,6 +11,7 @@
 #include <doctest/doctest.h>
 
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 
 #include <atomic>
@@ -107,6 +108,17 @@ struct peer {
   static std::string frame(char first, const std::string& payload) {
     return std::string{first, static_cast<char>(0x80 | payload.size()), 0, 0, 0, 0} + payload;
   }
+  /// Lets the server's kernel take megabytes, as it does when they are in flight on a long path.
+  void lift_unsent_limit() const {
+    const int bytes = 1 << 30;
+    for (int descriptor = 0; descriptor < 1'024; ++descriptor) {
+      sockaddr_in at{};
+      socklen_t size = sizeof at;
+      if (::getsockname(descriptor, reinterpret_cast<sockaddr*>(&at), &size) == 0 &&
+          at.sin_port == address.sin_port)
+        ::setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
+    }
+  }
   void hold() const {
     write(frame('\x81', R"({"t":"hold"})"));
     REQUIRE(tools::eventually([this] { return is_held.load(); }));
@@ -179,6 +191,7 @@ TEST_CASE("a frame that breaks a rule closes the socket with that rule's code") 
 TEST_CASE("a client that reads late gets its answer, although its next frame closes the socket") {
   for (const char opcode : {'\x81', '\x82'}) {
     peer client;
+    client.lift_unsent_limit();
     std::string more;
     for (int i = 0; i < 300; ++i) more += peer::frame('\x81', std::string(100, ' '));
     client.write(peer::frame('\x81', R"({"t":"large"})") + peer::frame(opcode, "\xff") + more);
@@ -216,10 +229,10 @@ TEST_CASE("a client that is still sending a frame need not answer a ping") {
 }
 
 TEST_CASE("neither a ping nor a write times out behind answers that the client is reading") {
-  int frames = 4;
-  SUBCASE("the answers fit into the send buffer") {}
-  SUBCASE("they do not") { frames = 20; }
   peer client{1s, "13", 1'500ms};
+  int frames = 4;
+  SUBCASE("the answers fit into the send buffer") { client.lift_unsent_limit(); }
+  SUBCASE("they do not") { frames = 20; }
   const int buffer_bytes = 65'536;  // or the kernel grows it until it holds the ping
   ::setsockopt(client.socket.get(), SOL_SOCKET, SO_RCVBUF, &buffer_bytes, sizeof buffer_bytes);
   for (int i = 0; i < frames; ++i) client.write(peer::frame('\x81', R"({"t":"large"})"));
