@@ -40,6 +40,10 @@ endif()
 add_subdirectory(gateway)
 coppice_instrument(gateway)
 
+# pubsub: a part of the Redis protocol, with a framing function.
+add_subdirectory(pubsub)
+coppice_instrument(pubsub)
+
 # embedded: a node in a program with its own main, event loop and logger.
 add_subdirectory(embedded)
 coppice_instrument(embedded)
@@ -148,7 +152,7 @@ endif()
 
 coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime)
 foreach(program auction auction_test bank booking booking_test catalog crashing_service decoder
-                devices devices_test filling_service first gateway
+                devices devices_test filling_service first gateway pubsub
                 fleet fleet_1 fleet_test hits hooks hooks_world https_service lockers orders sensor
                 settings_service starter stock supervision tickets workers_service)
   if(TARGET ${program})

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: BSD-3-Clause
+cmake_minimum_required(VERSION 3.25)
+project(pubsub LANGUAGES CXX)
+
+if(NOT TARGET coppice::runtime)  # it exists in Coppice's own tree
+  find_package(coppice 0.6 REQUIRED COMPONENTS runtime)
+endif()
+
+add_executable(pubsub main.cpp)
+target_link_libraries(pubsub PRIVATE coppice::runtime)
+coppice_check_coroutines(pubsub)
