@@ -6,6 +6,7 @@
 #include "protocol.hpp"
 
 #include <coppice/runtime/cluster/channel.hpp>
+#include <coppice/runtime/cluster/missed_events.hpp>
 #include <coppice/runtime/tcp/listener.hpp>
 
 #include <cctype>
@@ -107,9 +108,9 @@ class connection : public coppice::actor<tcp::frame, message, coppice::missed_ev
       auto adding = ask(to_.entries, increment{words[0]}, deadline);
       const auto sum = co_await adding;
       if (!sum) co_return sum.error();
-      co_return integer(*sum);
+      co_return integer(sum->number);
     }
-    co_return coppice::fail("unknown command '" + verb.substr(0, 32) + "', or wrong arguments");
+    co_return error_reply("unknown command '" + verb.substr(0, 32) + "', or wrong arguments");
   }
 
   void subscribe(const std::string& subject) {

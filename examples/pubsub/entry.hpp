@@ -17,6 +17,9 @@ namespace pubsub {
 struct value {
   std::optional<std::string> text;
 };
+struct total {
+  std::int64_t number = 0;
+};
 
 struct get_value {
   static constexpr std::string_view name = "pubsub.get";
@@ -34,7 +37,7 @@ struct increment {
   static constexpr std::string_view name = "pubsub.increment";
   std::string id;
   static constexpr auto key = &increment::id;
-  using reply = std::int64_t;
+  using reply = total;
 };
 
 class entry : public coppice::durable<value, get_value, set_value, increment> {
@@ -44,12 +47,12 @@ class entry : public coppice::durable<value, get_value, set_value, increment> {
     change().text = s.text;
     return {};
   }
-  coppice::result<std::int64_t> on(const increment&) {
+  coppice::result<total> on(const increment&) {
     const auto before = to_number<std::int64_t>(state().text.value_or("0"));
     if (!before || *before == std::numeric_limits<std::int64_t>::max())
       return coppice::fail("the value is not an integer that can be incremented");
     change().text = std::to_string(*before + 1);
-    return *before + 1;
+    return total{*before + 1};
   }
 };
 

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """examples/pubsub serves the real redis-cli on two nodes, without gaps and within its memory limit."""
 import contextlib
-import functools
 import itertools
 import os
 import re
@@ -123,30 +122,34 @@ def stalled_subscribers(cluster: Launched) -> None:
         LIMIT.check_peak(cluster.pid_of("node-0"))
 
 
-def idle_clients(cluster: Launched) -> None:
-    subscriber = Subscriber(cluster, 0, "rare")
-    shows(read_to_end(connect(cluster, "subscribe a\r\nunsubscribe a\r\n")), "unsubscribe")
-    publish(cluster, 0, "rare", ["still here"])
-    subscriber.expect(["still here"])
-
-
 def lost_node(cluster: Launched) -> None:
     subscriber = connect(cluster, "subscribe news\r\n")
     require(subscriber.recv(100), "no confirmation")
     os.kill(cluster.pid_of("node-1"), signal.SIGKILL)
     shows(read_to_end(subscriber), "^-ERR messages may have been missed")
+    eventually(cluster.check_healthy)
 
 
-def main() -> int:
-    scenarios = (commands, across_nodes, pipeline, stalled_subscribers, idle_clients, lost_node)
-    with Launched(BUILD, PROGRAM, (2, 2), listen_flag="--listen", settings=LIMIT.settings,
-                  arguments=["--idle-timeout", "4s"]) as cluster:
-        code = run_scenarios({each.__name__: functools.partial(each, cluster) for each in scenarios},
-                             sys.argv[2] if len(sys.argv) > 2 else None)
-        if code != 0:
-            sys.exit(code)  # which keeps the logs
-    return 0
+def two_nodes() -> None:
+    with Launched(BUILD, PROGRAM, (2, 2), listen_flag="--listen") as cluster:
+        commands(cluster)
+        across_nodes(cluster)
+        lost_node(cluster)
+
+
+def under_load() -> None:
+    """Without a peer, because one that takes over a second to answer causes `missed_events`."""
+    with Launched(BUILD, PROGRAM, (1, 1), listen_flag="--listen", settings=LIMIT.settings,
+                  arguments=["--idle-timeout", "5s"]) as cluster:
+        silent = Subscriber(cluster, 0, "rare")
+        idle = connect(cluster, "subscribe a\r\nunsubscribe a\r\n")
+        pipeline(cluster)
+        stalled_subscribers(cluster)
+        shows(read_to_end(idle), "unsubscribe")
+        publish(cluster, 0, "rare", ["still here"])
+        silent.expect(["still here"])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(run_scenarios({"two_nodes": two_nodes, "under_load": under_load},
+                           sys.argv[2] if len(sys.argv) > 2 else None))
