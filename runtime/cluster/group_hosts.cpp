@@ -332,8 +332,9 @@ class group_hosts::teller final
     coppice::opinion opinion = opinion::unknown;
     told said{};
     bool knows = false;  ///< that this node leaves
-    std::optional<confirmation> confirmed{};  ///< by its reply to the last announcement
+    std::optional<confirmation> confirmed{};  ///< by its last reply to an announcement
     bool announces = false;  ///< by the same reply
+    bool has_lost_reply = false;  ///< a later one, which may have had `was_unknown`
     std::string incarnation{};
     told before_loss{};  ///< by that incarnation, until it announces itself again
   };
@@ -368,7 +369,7 @@ class group_hosts::teller final
   /// Whether each reachable peer has heard of the group, and has announced its own groups.
   bool has_met_peers(const hosted& g) const {
     return std::ranges::all_of(peers_, [&](const peer& p) {
-      return (p.confirmed && p.confirmed->registration >= g.registration &&
+      return (p.confirmed && !p.has_lost_reply && p.confirmed->registration >= g.registration &&
               (!p.announces || !p.said.what.node.empty())) ||
              others_->is_unreachable(p.name);
     });
@@ -527,7 +528,8 @@ class group_hosts::teller final
   void report_missed_messages(const peer& from, std::uint64_t known = 0) const {
     for (const auto& [path, g] : groups_) {
       if (g.channel && from.said.group(path).copies > 0) {
-        if (g.registration > known) g.channel->report_gap();
+        const bool is_in_doubt = from.has_lost_reply && !from.said.group(path).reports_gaps;
+        if (g.registration > known || is_in_doubt) g.channel->report_gap();
       } else if (tracks_missed_messages(g.who)) {
         detail_ref::get(g.who)->send(new detail::event_node<detail::messages_missed>({}));
       }
@@ -535,11 +537,15 @@ class group_hosts::teller final
   }
   /// A peer replies to an announcement once its groups have been updated.
   void confirm(peer& p, std::uint64_t registration, const result<hosting_heard>& heard) {
-    if (!heard) return p.confirmed.reset();
+    if (!heard) {
+      p.has_lost_reply = true;
+      return;
+    }
     const confirmation now{registration, others_->session_with(p.name)};
     const std::optional<confirmation> before = std::exchange(p.confirmed, now);
     if (!before || before->session != now.session || heard->was_unknown) report_missed_messages(p);
-    else if (before != now) report_missed_messages(p, before->registration);
+    else if (before != now || p.has_lost_reply) report_missed_messages(p, before->registration);
+    p.has_lost_reply = false;
     p.announces = heard->announces;
     tell_those_who_wait();
   }
@@ -566,6 +572,7 @@ class group_hosts::teller final
       if (found == peers->end()) continue;
       const detail::channel_peers::peer& to = found->second;
       g.gaps = to.gaps->announce(to.feed && to.feed->depth() == 0);
+      g.reports_gaps = true;
       announced.emplace_back(to.gaps, g.gaps);
     }
     return announced;

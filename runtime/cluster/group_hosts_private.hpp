@@ -30,6 +30,7 @@ struct hosted_group {
   std::uint32_t max_copies = 0;  ///< that a pool can grow to
   detail::group_kind kind = detail::group_kind::unknown;
   std::uint64_t gaps = 0;  ///< of a channel, for the receiver; see `peer_gaps::announce`
+  bool reports_gaps = false;  ///< an older node's `gaps` is always 0
 
   bool operator==(const hosted_group&) const = default;
 };

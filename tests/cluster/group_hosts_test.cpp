@@ -25,7 +25,7 @@ TEST_CASE("ranks, a pool's maximum and the store are appended to what nodes tell
   std::vector<std::byte> bytes;
   detail::writer to{bytes};
   detail::encode(to, hosting{"beta",
-                             {{"/a", 4, 7, false, 16, detail::group_kind::durable_keyed, 5}},
+                             {{"/a", 4, 7, false, 16, detail::group_kind::durable_keyed, 5, true}},
                              false,
                              true,
                              {"ab", 9, true, false},
@@ -33,7 +33,7 @@ TEST_CASE("ranks, a pool's maximum and the store are appended to what nodes tell
                              8,
                              2});
   CHECK(bytes == from_hex("98a46265746191"
-                          "97a22f610407c2100305"
+                          "98a22f610407c2100305c3"
                           "c2c3"
                           "94a2616209c3c2"
                           "940391059106c3"

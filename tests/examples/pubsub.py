@@ -138,8 +138,7 @@ def two_nodes() -> None:
 
 
 def under_load() -> None:
-    """Without a peer, because one that takes over a second to answer causes `missed_events`."""
-    with Launched(BUILD, PROGRAM, (1, 1), listen_flag="--listen", settings=LIMIT.settings,
+    with Launched(BUILD, PROGRAM, (2, 2), listen_flag="--listen", settings=LIMIT.settings,
                   arguments=["--idle-timeout", "5s"]) as cluster:
         silent = Subscriber(cluster, 0, "rare")
         idle = connect(cluster, "subscribe a\r\nunsubscribe a\r\n")

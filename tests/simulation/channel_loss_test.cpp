@@ -468,6 +468,17 @@ TEST_CASE("a drain, a reset connection and a denied event cause no notice") {
   CHECK(member.got == numbers{1});
 }
 
+TEST_CASE("a peer's late reply to an announcement causes no notice") {
+  market m;
+  const tape& member = m.add(1);
+  for (int i = 0; i < 5; ++i) {
+    m.run.stall(0, 1500ms);
+    m.run.advance(4200ms);
+    m.publish();
+  }
+  CHECK(member.got == first(5));
+}
+
 TEST_CASE("a durable member can change its state for a notice") {
   numbers gaps;
   market m{{},
