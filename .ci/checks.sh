@@ -58,6 +58,12 @@ server_tests() {  # server_tests PRESET CTEST-ARGS...
 kafka_memory() {
   need build release kafka_service && step tests/kafka/conformance.sh build/release memory
 }
+# Under a sanitizer, these tests do not check the node's peak.
+stalled_clients_memory() {
+  need build release coppice_command pubsub workers_service || return
+  step tests/examples/pubsub_test.sh build/release under_load
+  step tests/examples/streams_test.sh build/release stalled_crowd
+}
 migration='^engines\.migration_test$'  # a million keys under COPPICE_CHECK
 sanitizer_part() {  # sanitizer_part PRESET PART
   case $2 in
@@ -160,6 +166,7 @@ run_part() {
       server_tests asan
       collect backlog
       kafka_memory
+      stalled_clients_memory
       ;;
     release:tsan)
       need build tsan threaded_tests &&
