@@ -135,8 +135,14 @@ void cell::on_control(control_node& c) {
       if (alive) on_signal(c);
       else stop_marks_.store(0, std::memory_order_relaxed);
       break;
-    case control::report:
     case control::call:
+      if (auto& call = static_cast<posted_call&>(c); call.is_for_address) {
+        if (s != cell_state::ended) call.run(call);
+        if (alive && !awaits_children_ && stop_wanted_) stop_if_idle();
+        break;
+      }
+      [[fallthrough]];
+    case control::report:
       if (awaits_children_) {
         check_children();
       } else if (alive) {

@@ -16,6 +16,7 @@ struct posted_call : control_node {
   }
 
   void (*const run)(posted_call&);
+  bool is_for_address = false;
 };
 
 /// Runs functions on one incarnation of an actor: in order, ahead of its mailbox, and also while it
@@ -29,6 +30,15 @@ class incarnation_ref {
   void post(F f) const {
     auto* const x = new call<F>{std::move(f)};
     x->incarnation = incarnation_;
+    if (!cell_->push_system(x)) destroy(x);
+  }
+  /// For work on the mailbox, which outlives the incarnation: `f` runs unless the address has
+  /// ended.
+  template <class F>
+  void post_to_address(F f) const {
+    static_assert(noexcept(f()));
+    auto* const x = new call<F>{std::move(f)};
+    x->is_for_address = true;
     if (!cell_->push_system(x)) destroy(x);
   }
 

@@ -39,6 +39,24 @@ void channel_backlog::release(shared_event* event) noexcept {
 void channel_backlog::count(std::int64_t change) noexcept {
   const std::lock_guard lock{bytes_mutex_};
   bytes_ += change;
+  update_account();
+}
+
+std::shared_ptr<channel_backlog::drop_group> channel_backlog::new_drop_group() {
+  const std::lock_guard lock{bytes_mutex_};
+  return std::make_shared<drop_group>(drop_group{.max_bytes = std::max<std::int64_t>(bytes_, 0)});
+}
+
+void channel_backlog::add_dropping(drop_group& group, std::int64_t bytes) noexcept {
+  const std::lock_guard lock{bytes_mutex_};
+  bytes_ += std::min(group.member_bytes, group.max_bytes);
+  group.member_bytes += bytes;
+  bytes_ -= std::min(group.member_bytes, group.max_bytes);
+  update_account();
+}
+
+/// Requires the lock.
+void channel_backlog::update_account() noexcept {
   account_.set(static_cast<std::size_t>(std::max<std::int64_t>(bytes_, 0)), *this);
 }
 
@@ -47,8 +65,9 @@ void channel_backlog::release_buffers() {
   const auto all = members();
   std::size_t most = 0;
   for (const auto& member : all) most = std::max(most, member->droppable_bytes());
+  const auto group = new_drop_group();
   for (const auto& member : all)
-    if (member->droppable_bytes() > most / 2) member->release_buffers();
+    if (member->droppable_bytes() > most / 2) member->begin_drop(group);
 }
 
 channel_backlog::member_list::iterator channel_backlog::add(

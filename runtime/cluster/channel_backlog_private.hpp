@@ -29,6 +29,11 @@ class channel_backlog final : public buffer_holder,
     std::size_t bytes;
     std::atomic<std::size_t> references;
   };
+  /// Members that were told together to drop their events, which may be the same ones.
+  struct drop_group {
+    std::int64_t max_bytes = 0;  ///< all that was counted then
+    std::int64_t member_bytes = 0;  ///< the sum over those that have not dropped theirs yet
+  };
   using member_list = std::list<std::weak_ptr<channel_member>>;
 
   channel_backlog(core& home, std::string channel_path, const channel_event_type& carried);
@@ -38,9 +43,10 @@ class channel_backlog final : public buffer_holder,
   void release(shared_event* event) noexcept;
   /// Has the members with the most bytes drop their events.
   void release_buffers() override;
+  std::shared_ptr<drop_group> new_drop_group();
   /// Changes the bytes that members have been told to drop. These no longer count, so that a
   /// blocked member, which cannot drop its events, does not make the others lose theirs.
-  void add_dropping(std::int64_t bytes) noexcept { count(-bytes); }
+  void add_dropping(drop_group& group, std::int64_t bytes) noexcept;
   bool is_memory_short() const noexcept {
     return budget->held_bytes() > budget->allowed_bytes() / 2;
   }
@@ -60,11 +66,12 @@ class channel_backlog final : public buffer_holder,
 
  private:
   void count(std::int64_t change) noexcept;
+  void update_account() noexcept;
 
   mutable std::mutex members_mutex_;
   member_list members_;
   std::mutex bytes_mutex_;
-  std::int64_t bytes_ = 0;  ///< may be negative while several members drop the same events
+  std::int64_t bytes_ = 0;  ///< without the groups' bytes; may be negative during a drop
   buffer_budget::account account_{budget};
 };
 

@@ -136,7 +136,7 @@ channel_member::channel_member(cell& actor, std::shared_ptr<channel_backlog> cha
 
 channel_member::~channel_member() {
   if (position_) channel_->remove(*position_);
-  if (dropping_bytes_ > 0) channel_->add_dropping(-dropping_bytes_);
+  if (drop_group_) channel_->add_dropping(*drop_group_, -dropping_bytes_);
 }
 
 void channel_member::on_joined() noexcept {
@@ -228,22 +228,24 @@ std::size_t channel_member::droppable_bytes() const noexcept {
   return load % one_event + load / one_event * block_step;
 }
 
-void channel_member::release_buffers() {
+void channel_member::begin_drop(std::shared_ptr<channel_backlog::drop_group> group) {
   {
     const std::lock_guard lock{mutex_};
     if (is_dropping_) return;
     dropping_bytes_ = static_cast<std::int64_t>(droppable_bytes());
     is_dropping_ = true;
-    channel_->add_dropping(dropping_bytes_);
+    drop_group_ = std::move(group);
+    channel_->add_dropping(*drop_group_, dropping_bytes_);
     envelopes_.set(0, *this);
   }
-  incarnation_ref{*actor_}.post([self = shared_from_this()] { self->drop_waiting(); });
+  incarnation_ref{*actor_}.post_to_address(
+      [self = shared_from_this()]() noexcept { self->drop_waiting(); });
 }
 
 void channel_member::drop_waiting() noexcept {
   actor_->discard_messages(channel_->record);
   const std::lock_guard lock{mutex_};
-  channel_->add_dropping(-std::exchange(dropping_bytes_, 0));
+  channel_->add_dropping(*std::exchange(drop_group_, nullptr), -dropping_bytes_);
   is_dropping_ = false;
 }
 

@@ -47,13 +47,13 @@ class channel_member final : public buffer_holder,
   /// Sends a notice, unless the member has joined after the channel's last gap.
   void on_channel_gap() noexcept;
   std::size_t droppable_bytes() const noexcept;
-  void release_buffers() override;
+  void release_buffers() override { begin_drop(channel_->new_drop_group()); }
+  void begin_drop(std::shared_ptr<channel_backlog::drop_group> group);
 
  private:
   struct waiting_event;
   struct waiting_notice;
-  /// `load_` has the number of waiting events above their bytes, so that one operation changes
-/// both.
+  /// `load_` has the number of waiting events above their bytes, so one operation changes both.
   static constexpr std::uint64_t one_event = std::uint64_t{1} << 44;
 
   bool must_wait(std::uint64_t load, bool is_memory_short) noexcept;
@@ -85,6 +85,7 @@ class channel_member final : public buffer_holder,
   std::mutex mutex_;
   std::uint32_t notices_ = 0;  ///< that wait
   bool is_notice_last_ = false;  ///< one of them has no event behind it
+  std::shared_ptr<channel_backlog::drop_group> drop_group_;  ///< while it is dropping
   std::int64_t dropping_bytes_ = 0;
   buffer_budget::account envelopes_;
 };

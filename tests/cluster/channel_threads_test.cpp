@@ -9,6 +9,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <future>
 #include <vector>
@@ -40,7 +41,7 @@ class display : public actor<reading, missed_events, read_display> {
     join(*this, readings, 0);
   }
   done on(const reading& r) {
-    if (r.number == 1 && at_first_) at_first_();
+    if (numbers_.empty() && at_first_) at_first_();
     numbers_.push_back(r.number);
     return {};
   }
@@ -97,6 +98,31 @@ TEST_CASE("a blocked member holds up no other, and does not make it lose events 
   }
   release.set_value();
   CHECK(m.read(blocked) == std::vector{1, gap});
+}
+
+TEST_CASE("the events that blocked members share do not raise the limit for another member") {
+  std::promise<void> release;
+  const std::shared_future<void> released = release.get_future().share();
+  metering m{{.workers = 1}};
+  m.allow_bytes(100'000);
+  std::vector<ref<read_display>> members;
+  std::array<std::promise<void>, 6> has_blocked;
+  int sent = 0;
+  const auto publish = [&](int count) {
+    while (count-- > 0)
+      CHECK(m.out.ask(m.readings, reading{0, ++sent, std::string(5'000, 'x')}, 60s));
+  };
+  for (std::promise<void>& each : has_blocked) {
+    members.push_back(m.add({.id = "blocked", .own_thread = true}, [&each, released] {
+      each.set_value();
+      released.wait();
+    }));
+    publish(1);
+    each.get_future().wait();
+    if (members.size() >= 5) publish(30);
+  }
+  release.set_value();
+  CHECK(m.read(members.back()) == std::vector{36, gap});
 }
 
 TEST_CASE("each gap has a notice while another thread makes the members drop their events") {

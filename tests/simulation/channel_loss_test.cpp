@@ -274,6 +274,28 @@ TEST_CASE("at the memory limit the largest holders lose their events, and are to
   CHECK(m.budget().held_bytes() == 0);
 }
 
+TEST_CASE("a member that is backing off drops its events too") {
+  tape member;
+  market m{{}, [&](children& top, market_refs& own, std::size_t node) {
+             if (node == 0)
+               top.add<trader>(child_spec{.id = "x", .backoff = {.initial_delay = 5s}}, own.quotes,
+                               "a", &member);
+           }};
+  member.got.clear();
+  member.on_quote = [](int n) {
+    if (n == 2) throw std::runtime_error{"on purpose"};
+  };
+  member.work = 100ms;
+  m.publish(12, 10'000);
+  m.run.advance(200ms);
+  m.run.run_on(0, [&](testing::simulated_node&) { m.allow_bytes(50'000); });
+  m.run.advance(10ms);
+  CHECK(m.missed() == 10);
+  m.run.advance(10s);
+  m.publish();
+  CHECK(member.got == numbers{1, 2, 13});
+}
+
 TEST_CASE("a drop for memory spares the member's other channels") {
   market m;
   const tape& member = m.add();
