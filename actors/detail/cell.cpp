@@ -552,6 +552,7 @@ bool cell::begin_request(request& r) noexcept {
 /// Whether the oldest event makes way for others. If there is too much weight, a light one stays:
 /// it would make no room.
 bool cell::evicts(const node& x) const noexcept {
+  if (is_paced(x)) return false;
   if (lane_.depth() > capacity_) return true;
   const std::uint32_t own = weight_of(x), all = weight_.load(std::memory_order_relaxed);
   return own && all > weight_limit_ && all != own;

@@ -100,7 +100,8 @@ void cell::add_postponed(node* x) {
   if (has_expired && is_full()) sweep_postponed();
   const bool is_memory_low =
       weight > 0 && all.kib() >= backlog_kib_under_pressure && is_refused_for_memory(home(), *x);
-  if (is_memory_low || is_full()) return refuse_postponed(*this, x, is_memory_low);
+  if (!is_paced(*x) && (is_memory_low || is_full()))
+    return refuse_postponed(*this, x, is_memory_low);
   if (x->type->on_postponed) x->type->on_postponed(x, true);
   all.add(x, *event_in(*x));
   schedule_postponed_sweep(all.first_deadline());

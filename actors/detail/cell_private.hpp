@@ -240,4 +240,8 @@ void cell::remove_requests(Take take) noexcept {
   });
 }
 
+/// A sender that follows its message, as a socket does, has only one in flight. Dropping that would
+/// free little and end its stream.
+inline bool is_paced(const node& x) noexcept { return x.type->on_postponed != nullptr; }
+
 }  // namespace coppice::detail

@@ -109,6 +109,32 @@ class backlogged : public coppice::actor<tcp::frame, filler> {
   tcp::socket socket_;
 };
 
+/// Keeps its mailbox full for a second, by postponing its messages or by awaiting something.
+template <bool Postpones>
+class crowded : public coppice::actor<tcp::frame, filler, report> {
+ public:
+  crowded(history* seen, const tcp::accepted&) : seen_(*seen) {
+    coppice::postpone<tcp::frame, filler>(*this, Postpones);
+    send_after(Postpones ? 1s : 0s, report{});
+    crowd();
+  }
+  coppice::task<> on(const report&) {
+    auto waiting = pause(1s);
+    co_await waiting;
+    crowd();
+    coppice::postpone<tcp::frame, filler>(*this, false);
+  }
+  void on(const tcp::frame& f) { seen_.add(f.bytes); }
+  void on(const filler&) {}
+
+ private:
+  void crowd() {
+    for (int i = 0; i < 2; ++i) send(self(), filler{});
+  }
+
+  history& seen_;
+};
+
 }  // namespace
 
 TEST_CASE_FIXTURE(uploading_service,
@@ -194,4 +220,16 @@ TEST_CASE("after a reset, a connection finishes its handler and its frames, but 
     CHECK(s.closes.text() == (input.empty() ? "lost broken" : "lost a b broken"));
     CHECK(s.metric("late_writes_total") == 1);
   }
+}
+
+TEST_CASE_TEMPLATE("a full mailbox drops no frame", Connection, crowded<false>, crowded<true>) {
+  service_of<Connection> s{{.delimiter = "\n"},
+                           {.child = {.capacity = 2, .overflow = coppice::overflow::drop_oldest}}};
+  tcp_peer peer = s.connect();
+  s.run.advance(10ms);
+  peer.write_raw("a\nb\n");
+  SUBCASE("of an open connection") {}
+  SUBCASE("of a broken one") { peer.reset(); }
+  s.run.advance(3s);
+  CHECK(s.closes.text() == "a b");
 }
