@@ -27,7 +27,7 @@ class download : public coppice::actor<tcp::frame> {
       const auto sent = co_await sending;
       if (!sent) break;
     }
-    stop();
+    socket_.half_close();
   }
 
  private:
@@ -100,7 +100,8 @@ TEST_CASE("a download goes at its peer's pace, and ends only if that makes no pr
     slow.set_reading(false);
   }
   CHECK(slow.read().size() == 200);
-  CHECK(s.closes.text() == "broken slow_peer none");
+  s.run.advance(20s);
+  CHECK(s.closes.text() == "broken slow_peer idle");
 }
 
 TEST_CASE("a peer that keeps sending is still slow if it does not read") {
