@@ -10,6 +10,8 @@ namespace coppice::http {
 stream::stream(stream_format format, std::size_t capacity) : format_(format), capacity_(capacity) {}
 
 void stream::append(std::string_view record) {
+  // Otherwise the line's end would double the allocation for a large record.
+  waiting_.reserve(waiting_.size() + record.size() + sizeof "data: \n\n");
   if (format_ == stream_format::event_stream) waiting_ += "data: ";
   waiting_ += record;
   waiting_ += format_ == stream_format::event_stream ? "\n\n" : "\n";
