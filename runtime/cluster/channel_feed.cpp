@@ -92,7 +92,9 @@ void channel_fanout::meet_peers(const actor_base& owner) {
 
 void channel_fanout::publish(const feed_event& event, const std::string& key, bool is_forwarded) {
   channel_.events.add(1);
-  if (!is_forwarded) channel_.peers.forward(channel_.backlog->type, event.value);
+  if (!is_forwarded)
+    channel_.peers.forward(channel_.backlog->type, event.value,
+                           channel_.backlog->budget->allowed_bytes() / 2);
   feed_.publish(event);
   channel_.members.copy_members(key, members_);
   if (members_.empty()) return;
@@ -105,7 +107,10 @@ void channel_fanout::publish(const feed_event& event, const std::string& key, bo
   here_.go_on_later();
 }
 
-void channel_fanout::on_gap() { channel_.gaps.on_marker(); }
+void channel_fanout::on_gap() {
+  channel_.gaps.on_marker();
+  channel_.report_missed();  // a stream that was opened after the loss has got the events before it
+}
 
 /// Leaves the members to wait for in `members_`.
 void channel_fanout::send_to_members(const void* event) {

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/cluster/channel_peers_private.hpp>
 
+#include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deferral_scope.hpp>
 
+#include <string_view>
 #include <tuple>
 #include <utility>
 
@@ -10,10 +12,17 @@ namespace coppice::detail {
 
 namespace {
 
+constexpr std::string_view channel_peer_advice =
+    "the node's memory limit has no room for the channel's events that wait for this peer: check "
+    "that node and the network, or raise limits.memory_bytes";
+
 /// The origin of a forwarded `channel_copy`.
 struct peer_origin final : node, pool_allocated {
-  explicit peer_origin(std::shared_ptr<peer_gaps> to) noexcept
-      : node{nullptr, &record}, gaps(std::move(to)) {}
+  peer_origin(std::shared_ptr<peer_gaps> to, std::size_t size) noexcept
+      : node{nullptr, &record}, gaps(std::move(to)), bytes(size) {
+    gaps->waiting_bytes += bytes;
+  }
+  ~peer_origin() { gaps->waiting_bytes -= bytes; }
   static void drop(node* x) noexcept { delete static_cast<peer_origin*>(x); }
   static void note_loss(const node* x, dead_letter_reason why) noexcept {
     // A denied event is not meant for that node's members.
@@ -23,6 +32,7 @@ struct peer_origin final : node, pool_allocated {
   static constexpr node_type record{
       .destroy = &drop, .event = nullptr, .kind = node_kind::control, .on_dead_letter = &note_loss};
   const std::shared_ptr<peer_gaps> gaps;
+  const std::size_t bytes;
 };
 
 }  // namespace
@@ -55,19 +65,31 @@ std::shared_ptr<const channel_peers::by_node> channel_peers::all() const {
   return all_;
 }
 
-void channel_peers::forward(const channel_event_type& type, const void* event) const {
+void channel_peers::forward(const channel_event_type& type, const void* event,
+                            std::size_t max_bytes) const {
   const auto peers = all();
+  if (peers->empty()) return;
+  const std::size_t bytes = type.bytes(event);
+  std::size_t waiting = 0;
+  for (const auto& [name, to] : *peers) waiting += to.gaps->waiting_bytes;
   for (const auto& [name, to] : *peers) {
     if (!to.feed) {
       to.gaps->add();
       continue;
     }
     const deferral_scope forwarded;
-    auto origin = std::make_unique<peer_origin>(to.gaps);
+    const bool has_room =
+        waiting <= max_bytes || to.gaps->waiting_bytes <= max_bytes / peers->size();
+    auto origin = std::make_unique<peer_origin>(to.gaps, bytes);
     const copy_use use = to.gaps->take_mark() ? copy_use::peer_after_gap : copy_use::peer;
     node* const copy = type.copy(event, origin.get(), use);
     std::ignore = origin.release();  // the copy owns it
-    to.feed->send(copy);
+    if (has_room) {
+      to.feed->send(copy);
+    } else {
+      to.feed->home().dead(dead_letter_reason::overflow, *copy, to.feed.get(), channel_peer_advice);
+      destroy(copy);
+    }
   }
 }
 

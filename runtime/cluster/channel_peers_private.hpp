@@ -4,6 +4,7 @@
 #include <coppice/runtime/cluster/detail/channel_event.hpp>
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -25,6 +26,8 @@ class peer_gaps {
   /// The peer knows of so many losses. False: that is not new.
   bool confirm(std::uint64_t count) noexcept;
 
+  std::atomic<std::size_t> waiting_bytes{0};  ///< of the copies that its session has not taken
+
  private:
   std::atomic<std::uint64_t> count_{0}, told_{0};
   std::uint64_t announced_ = 0;
@@ -43,8 +46,9 @@ class channel_peers {
   /// Sets the peers that get events, whose `gaps` it fills in.
   void set(by_node reachable);
   std::shared_ptr<const by_node> all() const;
-  /// Sends one copy to each peer, marked as forwarded.
-  void forward(const channel_event_type& type, const void* event) const;
+  /// Sends one copy to each peer, marked as forwarded. While the waiting copies exceed
+  /// `max_bytes`, the peers with more than their share lose the event.
+  void forward(const channel_event_type& type, const void* event, std::size_t max_bytes) const;
   /// An event was lost before it was forwarded.
   void add_gap() const;
 

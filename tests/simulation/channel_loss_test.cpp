@@ -278,8 +278,8 @@ TEST_CASE("a member that is backing off drops its events too") {
   tape member;
   market m{{}, [&](children& top, market_refs& own, std::size_t node) {
              if (node == 0)
-               top.add<trader>(child_spec{.id = "x", .backoff = {.initial_delay = 5s}}, own.quotes,
-                               "a", &member);
+               top.add<trader>(child_spec{.id = "x", .backoff = {.first = 5s}}, own.quotes, "a",
+                               &member);
            }};
   member.got.clear();
   member.on_quote = [](int n) {
@@ -457,6 +457,41 @@ TEST_CASE("an event that does not reach another node leaves one notice there") {
   m.run.advance(3s);
   CHECK(near.got == first(3));
   CHECK(far.got == numbers{1, gap, 3});
+}
+
+TEST_CASE("the events that wait for a stalled peer stay within the memory limit") {
+  market m{
+      {.limits = {
+           .message_bytes = 100'000, .send_buffer_bytes = 200'000, .ack_every_bytes = 10'000}}};
+  m.allow_bytes(1'000'000);
+  const tape &stalled = m.add(1), &healthy = m.add(2);
+  m.run.stall(1, 1500ms);
+  for (int i = 0; i < 100; ++i) m.publish(1, 50'000);
+  m.run.advance(4s);
+  CHECK(healthy.got == first(100));
+  const std::size_t lost = m.dead(0, dead_letter_reason::overflow);
+  REQUIRE(lost > 50);
+  numbers wanted = first(100 - lost);
+  wanted.push_back(gap);
+  CHECK(stalled.seen() == wanted);
+}
+
+TEST_CASE("a stream that opens after a loss ends at the gap, if it gets the events before that") {
+  numbers stream;
+  market m{{.limits = {.message_bytes = 100'000}}};
+  detail::cell& feed = *detail_ref::get(m.at[1].quotes);
+  m.run.run_on(1, [&](testing::simulated_node&) { feed.tell(detail::control::suspend); });
+  m.publish();
+  m.publish(1, 200'000);
+  m.publish();
+  m.run.run_on(1, [&](testing::simulated_node&) {
+    detail::find_channel(feed.home(), &feed)->set_observer("stream", [&stream](const void* event) {
+      stream.push_back(event ? static_cast<const quote*>(event)->number : gap);
+    });
+    feed.tell(detail::control::resume);
+  });
+  m.run.advance(10ms);
+  CHECK(stream == numbers{1, gap, 3});
 }
 
 TEST_CASE("a partition is reported, also to a member that has joined during it") {
