@@ -116,6 +116,7 @@ TEST_CASE_FIXTURE(limited_site, "a client's buffer counts until it catches up, o
     is_socket = is_unfinished = true;
   }
   tools::peer idle = open_socket(), client = is_socket ? open_socket() : tools::peer{address};
+  client.limit_receive_buffer();
   const auto stall = [&] {
     client.send(input.substr(0, input.size() - (is_unfinished ? 1 : 0)));
     REQUIRE(tools::eventually([&] { return budget->held_bytes() > large_bytes - 10'000; }));

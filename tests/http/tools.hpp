@@ -52,6 +52,11 @@ class peer {
     ::setsockopt(socket_, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
     close();
   }
+  /// Otherwise the kernel enlarges the buffer of a fast reader, up to many MiB.
+  void limit_receive_buffer() {
+    const int bytes = 65'536;
+    ::setsockopt(socket_, SOL_SOCKET, SO_RCVBUF, &bytes, sizeof bytes);
+  }
   /// Turns off the coalescing of small writes.
   void send_immediately() {
     const int on = 1;
