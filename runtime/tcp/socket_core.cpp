@@ -200,9 +200,9 @@ bool socket_core::write(std::string_view payload) {
   return true;
 }
 
-void socket_core::await_room(reply_slot<done> waiter) {
+void socket_core::await_room(reply_slot<done> slot) {
   const std::lock_guard lock{mutex_};
-  room_waiters_.add(std::move(waiter), has_retired_ ? 0 : profile_->now());
+  room_waiters_.add(std::move(slot), has_retired_ ? 0 : profile_->now());
   answer_room_waiters();
 }
 

@@ -49,7 +49,7 @@ class socket_core final : public transport::waiter,
   bool write(std::string_view payload);
   void close(close_reason why, std::string_view details = {});
   void half_close();
-  void await_room(reply_slot<done> waiter);
+  void await_room(reply_slot<done> slot);
   void set_idle_timeout(tick ms);
   std::size_t unsent_bytes();
   std::string peer_address();
