@@ -35,11 +35,11 @@ class incarnation_ref {
   /// For work on the mailbox, which outlives the incarnation: `f` runs unless the address has
   /// ended.
   template <class F>
-  void post_to_address(F f) const {
+  static void post_to_address(cell& to, F f) {
     static_assert(noexcept(f()));
     auto* const x = new call<F>{std::move(f)};
     x->is_for_address = true;
-    if (!cell_->push_system(x)) destroy(x);
+    if (!to.push_system(x)) destroy(x);
   }
 
  private:

@@ -238,8 +238,8 @@ void channel_member::begin_drop(std::shared_ptr<channel_backlog::drop_group> gro
     channel_->add_dropping(*drop_group_, dropping_bytes_);
     envelopes_.set(0, *this);
   }
-  incarnation_ref{*actor_}.post_to_address(
-      [self = shared_from_this()]() noexcept { self->drop_waiting(); });
+  incarnation_ref::post_to_address(
+      *actor_, [self = shared_from_this()]() noexcept { self->drop_waiting(); });
 }
 
 void channel_member::drop_waiting() noexcept {
