@@ -88,7 +88,7 @@ coppice_engine(kafka RdKafka::rdkafka)
 
 # Asio takes longer to compile than all that is done with it: once for those who need it.
 set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp wire/socket_link.cpp
-                            wire/sockets.cpp
+                            wire/sockets.cpp wire/credential_watch.cpp
                             http/channel.cpp http/client.cpp http/connection.cpp http/server.cpp
                             http/websocket.cpp
                             PROPERTIES UNITY_GROUP asio)
