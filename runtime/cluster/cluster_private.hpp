@@ -15,6 +15,7 @@
 #include <coppice/runtime/wire/association.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
 #include <coppice/runtime/wire/link.hpp>
+#include <coppice/runtime/wire/time_planner_private.hpp>
 
 #include <atomic>
 #include <condition_variable>
@@ -89,7 +90,7 @@ struct gossip {
   std::optional<detail::crash_gossip> crashes{};
 };
 
-class cluster_shell final : public wire::link_events {
+class cluster_shell final : public wire::link_events, public wire::time_planner {
  public:
   using time_point = std::chrono::steady_clock::time_point;
 
@@ -137,6 +138,7 @@ class cluster_shell final : public wire::link_events {
   void on_time() override;
   void on_refused(std::string_view address, std::string_view why) override;
   void on_report(std::string_view what) override;
+  time_point::duration time_until_due() override;
 
  private:
   struct peer;
@@ -179,6 +181,7 @@ class cluster_shell final : public wire::link_events {
   void give_up_the_silent(time_point::duration ran, time_point at);
   /// When `on_time` has to be called next.
   void plan(time_point at);
+  time_point next_deadline(time_point at_latest) const;
 
   system& home_;
   cluster_options options_;

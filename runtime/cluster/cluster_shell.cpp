@@ -316,13 +316,28 @@ void cluster_shell::part(time_point at) {
   changed_.notify_all();
 }
 
-void cluster_shell::plan(time_point at) {
-  if (peers_.empty()) return;
-  time_point next = std::min(liveness_->next(), at + actors_period);
+cluster_shell::time_point cluster_shell::next_deadline(time_point at_latest) const {
+  time_point next = std::min(liveness_->next(), at_latest);
   for (const auto& p : peers_)
     if (const auto t = p->machine->next()) next = std::min(next, *t);
   if (const auto t = reception_->next()) next = std::min(next, *t);
-  wake_at(next);
+  return next;
+}
+
+void cluster_shell::plan(time_point at) {
+  if (!peers_.empty()) wake_at(next_deadline(at + actors_period));
+}
+
+cluster_shell::time_point::duration cluster_shell::time_until_due() {
+  {
+    std::lock_guard lock{guard_};
+    if (part_by_) return {};
+  }
+  const time_point at = now();
+  for (const auto& p : peers_)
+    if (p->arrivals && p->arrivals->ack_due(at + options_.limits.ack_every) && p->session->link())
+      return {};
+  return next_deadline(actors_time_ + actors_period) - at;
 }
 
 }  // namespace coppice

@@ -62,6 +62,7 @@ connection::connection(server::implementation& home, tcp::socket socket, bool is
 }
 
 void connection::begin() {
+  alarm_ = home_.open.add(shared_from_this());
   buffers_ = std::make_shared<connection_buffers>(home_.budget,
                                                   [office = home_.office, weak = weak_from_this()] {
                                                     const std::lock_guard lock{office->guard};
@@ -88,7 +89,7 @@ void connection::close() {
   }
   channel_->close();
   home_.surplus.erase(this);
-  home_.open.erase(shared_from_this());
+  const auto keeps_alive = home_.open.remove(alarm_);
   if (auto f = std::exchange(afterwards_, nullptr)) f();
 }
 
@@ -99,6 +100,16 @@ void connection::count_buffers() {
                             (parser_ ? parser_->get().body().size() : 0);
   buffers_->set(connection_buffers::part::messages, input + body_.capacity());
   buffers_->enforce();
+}
+
+void connection::need_tick() {
+  if (phase_ != phase::closed) alarm_.set({});
+}
+
+void connection::plan_tick() {
+  if (phase_ == phase::waiting) alarm_.set(deadline_);
+  if (phase_ == phase::upgraded) alarm_.set(session_->next_tick());
+  if (phase_ == phase::streaming && !writing_) alarm_.set(last_written_ + limits().stream_pause);
 }
 
 void connection::on_tick(clock::time_point now) {
@@ -254,6 +265,7 @@ bool connection::accept_header() {
 }
 
 void connection::parse() {
+  need_tick();
   if (phase_ == phase::waiting) {
     if (!skip_empty_lines()) return read();
     phase_ = phase::reading;
@@ -527,6 +539,7 @@ void connection::report_response(unsigned status) const {
 
 template <class Then>
 void connection::write(std::string_view first, std::string_view second, Then then) {
+  need_tick();
   count_buffers();
   writing_ = true;
   deadline_ = clock::now() + limits().write_deadline;
@@ -573,6 +586,7 @@ void connection::on_written() {
 /// Discards input until the client closes, pauses, or reaches its request's deadline. Closing with
 /// unread input resets the connection, and a client that is still sending then misses the response.
 void connection::drain() {
+  need_tick();
   const auto now = clock::now();
   if (phase_ != phase::draining) {
     phase_ = phase::draining;
@@ -612,9 +626,14 @@ void connection::upgrade(std::shared_ptr<stream> lines) {
                                        [weak = weak_from_this()] {
                                          if (const auto me = weak.lock()) me->close();
                                        });
+  session_->on_change = [weak = weak_from_this()] {
+    if (const auto me = weak.lock()) me->need_tick();
+  };
   attach_stream([&at = home_.context, weak = std::weak_ptr{session_}] {
     asio::post(at, [weak] {
-      if (const auto session = weak.lock()) session->flush();
+      const auto session = weak.lock();
+      if (session) session->on_change();
+      if (session) session->flush();
     });
   });
   header_.reset();
@@ -629,6 +648,7 @@ void connection::begin_stream() {
   attach_stream([&at = home_.context, weak = weak_from_this()] {
     asio::post(at, [weak] {
       const auto me = weak.lock();
+      if (me) me->need_tick();
       if (me && me->phase_ == phase::streaming && !me->writing_) me->write_stream();
     });
   });

@@ -34,6 +34,7 @@ class connection : public std::enable_shared_from_this<connection> {
   /// If it is streaming, the client gets what is buffered and then the end.
   void end_stream();
   void on_tick(clock::time_point now);
+  void plan_tick();
   bool waiting() const noexcept { return phase_ == phase::waiting; }
   bool is_draining() const noexcept { return phase_ == phase::draining; }
   /// When it became idle, or began its response.
@@ -58,6 +59,7 @@ class connection : public std::enable_shared_from_this<connection> {
   static std::size_t buffer_bytes(const http::limits& l) { return l.header_bytes + l.body_bytes; }
   const http::limits& limits() const noexcept { return home_.options.limits; }
 
+  void need_tick();
   void count_buffers();
   void secure();
   void expect_request(std::chrono::milliseconds within);
@@ -101,6 +103,7 @@ class connection : public std::enable_shared_from_this<connection> {
   server::implementation& home_;
   const std::shared_ptr<channel> channel_;
   const bool is_surplus_;
+  connection_table::alarm alarm_;
   std::string peer_;
   std::string certificate_;  ///< the client's name; empty until a TLS handshake completes
   bool from_this_machine_ = false;

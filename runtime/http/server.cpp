@@ -131,7 +131,6 @@ void server::implementation::admit(int descriptor) {
     return;
   }
   const auto client = std::make_shared<connection>(*this, std::move(socket), is_surplus);
-  open.insert(client);
   if (is_surplus) surplus.insert(client.get());
   client->begin();
   keep_time();
@@ -155,7 +154,7 @@ bool server::implementation::make_room() {
     return std::tuple{!c.waiting() || c.since() > recently, c.since()};
   };
   std::shared_ptr<connection> oldest;
-  for (const auto& client : open)
+  for (const auto& client : open.all())
     if (client->is_replaceable(recently) && (!oldest || rank(*client) < rank(*oldest)))
       oldest = client;
   if (oldest) oldest->close();
@@ -171,15 +170,18 @@ void server::implementation::keep_time() {
     keeping_time = false;
     if (stopping) return;
     const auto now = server_clock::now();
-    const std::vector<std::shared_ptr<connection>> all(open.begin(), open.end());
-    for (const auto& client : all) client->on_tick(now);
+    for (const auto& client : open.due(now)) {
+      client->on_tick(now);
+      client->plan_tick();
+    }
     if (now >= next_credential_check && (tls || options.read_token)) {
       next_credential_check = now + wire::credential_check_interval;
       const auto current = tls ? tls_now() : nullptr;
-      for (const auto& client : all) client->check_credentials(current);
+      if (options.tls || options.read_token)
+        for (const auto& client : open.all()) client->check_credentials(current);
     }
     if (std::exchange(is_accept_paused, false)) acceptor.run();
-    if (!open.empty()) keep_time();
+    if (open.size() > 0) keep_time();
   });
 }
 
@@ -187,8 +189,7 @@ void server::implementation::close_all() {
   stopping = true;
   acceptor.close();
   timer.cancel();
-  const std::vector<std::shared_ptr<connection>> all(open.begin(), open.end());
-  for (const auto& client : all) client->close();
+  for (const auto& client : open.all()) client->close();
 }
 
 server::server(server_options options, handler handle)
@@ -245,8 +246,7 @@ void server::refuse_more() {
   me.ending = true;
   asio::post(me.context, [&me] {
     me.acceptor.close();
-    const std::vector<std::shared_ptr<connection>> all(me.open.begin(), me.open.end());
-    for (const auto& client : all)
+    for (const auto& client : me.open.all())
       if (client->waiting()) client->close();
       else client->end_stream();
   });

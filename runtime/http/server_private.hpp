@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/alarm_table_private.hpp>
 #include <coppice/runtime/http/channel_private.hpp>
 #include <coppice/runtime/http/http.hpp>
 #include <coppice/runtime/wire/listener_private.hpp>
@@ -25,6 +26,7 @@
 namespace coppice::http {
 
 class connection;
+using connection_table = detail::alarm_table<connection, std::chrono::steady_clock::time_point>;
 
 /// Receives responses from other threads. It is closed when the server stops.
 struct way_back::office {
@@ -97,7 +99,7 @@ struct server::implementation {
   bool stopping = false;
   bool is_token_unreadable = false;
   std::chrono::steady_clock::time_point next_credential_check{};
-  std::set<std::shared_ptr<connection>> open;
+  connection_table open;
   std::set<connection*> surplus;  ///< those of `open` that are above the limit, and will be refused
   counts_now counted;
   std::thread thread;

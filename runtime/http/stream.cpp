@@ -64,6 +64,7 @@ void stream::disconnect() {
   ended_ = disconnect_ = true;
   discard_waiting();
   lost_ = 0;
+  if (wake_) wake_();
 }
 
 bool stream::wants_disconnect() const {

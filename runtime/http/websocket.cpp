@@ -70,8 +70,11 @@ class beast_session final : public websocket_session,
     execute(state_.on_tick(seen, now));
   }
 
+  clock::time_point next_tick() const override { return state_.next_tick(); }
+
  private:
   void execute(action what) {
+    on_change();
     switch (what) {
       case action::wait: return;
       case action::flush: return flush();

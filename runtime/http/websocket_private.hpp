@@ -23,6 +23,10 @@ class websocket_session {
   /// Closes once the frame in flight is answered.
   virtual void leave() = 0;
   virtual void on_tick(std::chrono::steady_clock::time_point now) = 0;
+  virtual std::chrono::steady_clock::time_point next_tick() const = 0;
+
+  /// Called when `next_tick` may have become earlier.
+  std::function<void()> on_change;
 };
 
 }  // namespace coppice::http

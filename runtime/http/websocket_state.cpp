@@ -83,6 +83,12 @@ websocket_state::action websocket_state::on_tick(transport seen, time_point now)
   return check_silence(now);
 }
 
+websocket_state::time_point websocket_state::next_tick() const noexcept {
+  if (needs_acknowledged_bytes()) return {};
+  const bool is_listening = phase_ == phase::open && input_ == input::reading;
+  return is_listening ? quiet_since_ + limits_.ping_interval : time_point::max();
+}
+
 void websocket_state::finish() noexcept {
   if (phase_ == phase::open) phase_ = phase::finishing;
 }

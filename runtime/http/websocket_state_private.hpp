@@ -92,6 +92,8 @@ class websocket_state {
   bool needs_unacknowledged_bytes() const noexcept {
     return writing_since_ && (is_stopping_ || phase_ >= phase::closing);
   }
+  /// `on_tick` does nothing before this time, unless another event comes first.
+  time_point next_tick() const noexcept;
   bool needs_client_left() const noexcept { return phase_ == phase::draining; }
 
  private:

@@ -121,8 +121,7 @@ void socket_core::schedule(tick now) {
     transport_->wait(direction::input, shared_from_this());
   buffering_since_ =
       state_.buffered() > uncounted_bytes ? std::min(buffering_since_, now) : socket_state::never;
-  next_tick_.store(std::min({state_.deadline(), buffering_since_, next_recheck_}),
-                   std::memory_order_relaxed);
+  next_tick_.set(std::min({state_.deadline(), buffering_since_, next_recheck_}));
 }
 
 void socket_core::answer_room_waiters() {
@@ -174,10 +173,16 @@ void socket_core::retire() {
   actor_ = nullptr;
   std::exchange(profile_, nullptr)->count_open(-1);
   drain_hold_.reset();
+  next_tick_.set(0);
   has_retired_ = true;
 }
 
 // ---- inputs -------------------------------------------------------------------------------------
+
+void socket_core::enter(socket_table& table) {
+  const std::lock_guard lock{mutex_};
+  next_tick_ = table.add(shared_from_this());
+}
 
 bool socket_core::write(std::string_view payload) {
   std::unique_lock lock{mutex_};

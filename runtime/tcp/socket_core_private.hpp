@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/alarm_table_private.hpp>
 #include <coppice/runtime/base/buffer_budget_private.hpp>
 #include <coppice/runtime/cluster/drain_board_private.hpp>
 #include <coppice/runtime/tcp/room_waiters_private.hpp>
@@ -19,6 +20,7 @@
 namespace coppice::tcp {
 
 using socket_ptr = std::shared_ptr<socket_core>;
+using socket_table = detail::alarm_table<socket_core, tick>;
 
 /// The shell of `socket_state`, between a transport and an actor. Thread-safe: the network's thread
 /// reads, and the actor's thread writes directly. Once it has retired, it refers to nothing in the
@@ -74,7 +76,9 @@ class socket_core final : public transport::waiter,
   void release_buffers() override;
   /// Also starts a new socket.
   void check_drain();
-  bool needs_tick(tick now) const noexcept { return now >= next_tick_; }
+  /// Call it first. The socket is due in `table` whenever it needs `on_tick`, or has retired.
+  void enter(socket_table& table);
+  const socket_table::alarm& alarm() const noexcept { return next_tick_; }
   usage on_tick();
   bool has_retired() const noexcept { return has_retired_; }
 
@@ -95,7 +99,7 @@ class socket_core final : public transport::waiter,
 
   const std::uint64_t number_;
   std::string peer_address_;
-  std::atomic<tick> next_tick_{0};
+  socket_table::alarm next_tick_;
   std::atomic<bool> has_retired_{false};
   std::mutex mutex_;
   std::shared_ptr<socket_profile> profile_;

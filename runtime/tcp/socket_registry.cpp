@@ -89,7 +89,7 @@ void socket_registry::start(core& home) {
                 {.capacity = lane::max_capacity, .ends_with_incarnation = true}, nullptr, 0);
   home.start_root(service_);
   following_ = drain_board::of(home).follow([this](bool) {
-    for (const tcp::socket_ptr& socket : all()) socket->check_drain();
+    for (const tcp::socket_ptr& socket : sockets_.all()) socket->check_drain();
   });
   home.at_stop.add(this, [this] { flush_at_stop(); });
 }
@@ -101,24 +101,23 @@ tcp::socket_ptr socket_registry::open(std::shared_ptr<tcp::socket_profile> profi
       ++last_number_, std::move(profile), std::move(link), handshake_deadline, std::move(then));
   {
     const std::lock_guard lock{mutex_};
-    if (sockets_.empty()) notify(*service_, socket_tick{});
-    sockets_.push_back(socket);
+    if (sockets_.size() == 0) notify(*service_, socket_tick{});
+    socket->enter(sockets_);
   }
   socket->check_drain();
   return socket;
 }
 
 bool socket_registry::on_tick() {
-  const tick now = home_->clock.now();
   std::vector<tcp::socket_ptr> due;
   {
     const std::lock_guard lock{mutex_};
-    std::erase_if(sockets_, [&](const tcp::socket_ptr& socket) {
-      if (socket->needs_tick(now)) due.push_back(socket);
-      return socket->has_retired();
-    });
-    if (sockets_.empty()) return false;
+    due = sockets_.due(home_->clock.now());
+    for (const tcp::socket_ptr& socket : due)
+      if (socket->has_retired()) sockets_.remove(socket->alarm());
+    if (sockets_.size() == 0) return false;
   }
+  std::ranges::sort(due, {}, &tcp::socket_core::number);  // `limit_buffers` spares the older ones
   std::vector<buffer_user> users;
   for (const tcp::socket_ptr& socket : due)
     if (auto used = socket->on_tick(); used.profile) users.emplace_back(std::move(used), socket);
@@ -126,14 +125,9 @@ bool socket_registry::on_tick() {
   return true;
 }
 
-std::vector<tcp::socket_ptr> socket_registry::all() {
-  const std::lock_guard lock{mutex_};
-  return sockets_;
-}
-
 void socket_registry::flush_at_stop() {
   constexpr tick rest_of_stop_ms = 100;
-  for (const tcp::socket_ptr& socket : all()) socket->close(tcp::close_reason::closed);
+  for (const tcp::socket_ptr& socket : sockets_.all()) socket->close(tcp::close_reason::closed);
   while (on_tick() && home_->clock.read() + rest_of_stop_ms < home_->stop_deadline)
     std::this_thread::sleep_for(std::chrono::milliseconds{5});
   close_all();
@@ -142,7 +136,7 @@ void socket_registry::flush_at_stop() {
 /// All actors have ended.
 void socket_registry::close_all() {
   if (network_) network_->stop();
-  for (const tcp::socket_ptr& socket : all()) {
+  for (const tcp::socket_ptr& socket : sockets_.all()) {
     socket->abort(tcp::close_reason::closed, {});
     socket->detach();
   }

@@ -33,7 +33,6 @@ class socket_registry {
 
  private:
   void start(core& home);
-  std::vector<tcp::socket_ptr> all();
   void flush_at_stop();
   void close_all();
 
@@ -44,8 +43,8 @@ class socket_registry {
   std::unique_ptr<tcp::network> network_;
   drain_board::registration following_;
   std::atomic<std::uint64_t> last_number_{0};
-  std::mutex mutex_;
-  std::vector<tcp::socket_ptr> sockets_;
+  std::mutex mutex_;  ///< for adding to `sockets_`, and for removing from it
+  tcp::socket_table sockets_;
 };
 
 }  // namespace coppice::detail

@@ -126,21 +126,18 @@ bool poller::stand_by(shared& with, std::size_t mine) {
   } here{with.standing_by};
   std::unique_lock lock{with.guard};
   std::uint64_t seen = with.runs.load(std::memory_order_acquire);
-  for (auto quiet_since = clock::now();;) {
+  for (bool is_quiet = false;;) {
     if (with.over) return false;
     if (with.holder.load(std::memory_order_acquire) == mine) return true;
-    if (clock::now() - quiet_since > penalty) {
+    if (is_quiet) {
       with.watched.store(false, std::memory_order_seq_cst);
       if (with.runs.load(std::memory_order_seq_cst) == seen)
         with.changed.wait(lock, [&] { return with.over || with.watched.load(); });
-      quiet_since = clock::now();
     }
     with.changed.wait_for(lock, look_every);
     const std::uint64_t now = with.runs.load(std::memory_order_acquire);
-    if (now != std::exchange(seen, now)) {
-      quiet_since = clock::now();
-      continue;
-    }
+    is_quiet = now == std::exchange(seen, now);
+    if (!is_quiet) continue;
     std::size_t free = nobody;
     if (!with.holder.compare_exchange_strong(free, mine, std::memory_order_acq_rel)) continue;
     with.not_before.store((clock::now() + penalty).time_since_epoch().count(),
@@ -170,13 +167,14 @@ void poller::serve(const std::shared_ptr<shared>& with, std::size_t mine) {
                    with->not_before.load(std::memory_order_relaxed));
     if (!any) break;
     if (!hands->waits()) continue;
+    // First, so that the other thread never sleeps after it has seen this run begin.
+    with->holder.store(nobody, std::memory_order_release);
     with->runs.fetch_add(1, std::memory_order_seq_cst);
     if (!with->watched.load(std::memory_order_seq_cst)) {
       std::lock_guard lock{with->guard};
       with->watched.store(true, std::memory_order_seq_cst);
       with->changed.notify_all();
     }
-    with->holder.store(nobody, std::memory_order_release);
     hands->run();
     std::size_t free = nobody;
     with->holder.compare_exchange_strong(free, mine, std::memory_order_acq_rel);

@@ -7,6 +7,7 @@
 #include <coppice/runtime/wire/poller_private.hpp>
 #include <coppice/runtime/wire/socket_link_private.hpp>
 #include <coppice/runtime/wire/sockets.hpp>
+#include <coppice/runtime/wire/time_planner_private.hpp>
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
@@ -43,6 +44,7 @@ class socket_core {
   std::span<std::byte> received_bytes() noexcept { return received_; }
   std::span<std::byte> unsealed_bytes() noexcept { return unsealed_; }
   void opened(const link& one);
+  void deliver(socket_link& from, std::span<const std::byte> bytes);
   /// It has ended and stays until the peer has ended it too, for a while.
   void linger(const link& one);
   void gone(const link& one);
@@ -62,6 +64,8 @@ class socket_core {
   std::list<link>& in(socket_link::stage stage);
 
   bool busy() const noexcept;
+  clock::time_point next_regular_tick() const noexcept;
+  void plan_sleep();
   void schedule();
   void tick();
   void sweep(clock::time_point now);
@@ -74,6 +78,7 @@ class socket_core {
   std::optional<boost::asio::executor_work_guard<boost::asio::io_context::executor_type>> work_;
   boost::asio::steady_timer timer_;
   link_events* events_ = nullptr;
+  time_planner* planner_ = nullptr;  ///< the same object, or null
   tls_files files_;
   listener listener_;
   dialler dialler_;
@@ -83,6 +88,7 @@ class socket_core {
   std::size_t accepted_handshakes_ = 0, accepted_open_ = 0;
 
   clock::time_point armed_ = never, next_tick_{}, next_credential_check_{};
+  clock::time_point sleeps_until_{};  ///< the open links need no tick before
   bool stopping_ = false;
   clock::time_point stop_until_ = never;
   std::mutex wake_guard_;

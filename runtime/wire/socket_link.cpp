@@ -273,7 +273,7 @@ bool socket_link::received_plain(std::span<const std::byte> bytes) {
       return false;
     }
   }
-  core_->events().on_bytes(*this, bytes);
+  core_->deliver(*this, bytes);
   return open();
 }
 
@@ -291,7 +291,7 @@ bool socket_link::received_sealed(std::span<const std::byte> bytes) {
   for (bool more = true; more;) {
     std::size_t used = 0;
     while (more && used < buffer.size()) used += unseal(buffer.subspan(used), more);
-    if (used > 0) core_->events().on_bytes(*this, buffer.first(used));
+    if (used > 0) core_->deliver(*this, buffer.first(used));
   }
   return open();
 }

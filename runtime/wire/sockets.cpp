@@ -74,6 +74,7 @@ result<void> socket_core::start(const std::string& listen, link_events& events) 
     if (auto opened = listener_.open(options_.listen.empty() ? listen : options_.listen); !opened)
       return opened;
   events_ = &events;
+  planner_ = dynamic_cast<time_planner*>(&events);
   work_.emplace(io_.get_executor());
   boost::asio::post(io_, [this, reports = std::move(reports)] {
     report(reports);
@@ -185,6 +186,13 @@ void socket_core::opened(const link& one) {
   events_->on_open(one);
 }
 
+void socket_core::deliver(socket_link& from, std::span<const std::byte> bytes) {
+  events_->on_bytes(from, bytes);
+  if (sleeps_until_ <= next_tick_) return;
+  plan_sleep();
+  schedule();
+}
+
 void socket_core::linger(const link& one) {
   put(one, socket_link::stage::lingering);
   one->kept.until = clock::now() + linger_time;
@@ -205,8 +213,21 @@ bool socket_core::busy() const noexcept {
   return !dialler_.idle() || !handshaking_.empty() || !open_.empty() || !lingering_.empty();
 }
 
+socket_core::clock::time_point socket_core::next_regular_tick() const noexcept {
+  if (!busy()) return never;
+  const bool is_settled = dialler_.idle() && handshaking_.empty() && lingering_.empty();
+  return is_settled ? std::max(next_tick_, sleeps_until_) : next_tick_;
+}
+
+void socket_core::plan_sleep() {
+  if (!planner_) return;
+  const clock::time_point now = clock::now();
+  const clock::duration left = planner_->time_until_due();
+  sleeps_until_ = left > clock::duration::zero() ? now + left : clock::time_point{};
+}
+
 void socket_core::schedule() {
-  clock::time_point next = busy() ? next_tick_ : never;
+  clock::time_point next = next_regular_tick();
   {
     std::lock_guard lock{wake_guard_};
     next = std::min(next, wake_);
@@ -236,6 +257,7 @@ void socket_core::tick() {
   }
   if (stopping_) end_if_idle();
   else if (due) events_->on_time();
+  plan_sleep();
   schedule();
 }
 
