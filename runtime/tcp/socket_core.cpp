@@ -108,11 +108,12 @@ void socket_core::read(tick now) {
 void socket_core::send(tick now) {
   std::string_view rest = state_.unsent();
   if (!state_.can_send() || awaits_output_ || (rest.empty() && !transport_->has_unsent())) return;
+  if (is_gathering_ && state_.may_gather()) return;
   if (transport_->write(rest) != transport::status::open)
     return state_.on_write_failed(transport_->failure());
   awaits_output_ = !rest.empty() || transport_->has_unsent();
   state_.on_sent(state_.unsent().size() - rest.size(), transport_->has_unsent(), now);
-  if (awaits_output_) transport_->wait(direction::output, shared_from_this());
+  if (awaits_output_ && !is_gathering_) transport_->wait(direction::output, shared_from_this());
 }
 
 void socket_core::schedule(tick now) {
@@ -193,6 +194,9 @@ bool socket_core::write(std::string_view payload) {
       return false;
     }
     const tick now = profile_->now();
+    // The socket is writable, so `on_ready` follows promptly, even if this handler blocks.
+    if (!awaits_output_ && state_.may_gather() && !std::exchange(is_gathering_, true))
+      transport_->wait(direction::output, shared_from_this());
     state_.write(payload, now);
     advance(now);
   }
@@ -214,6 +218,7 @@ void socket_core::await_room(reply_slot<done> slot) {
 void socket_core::on_ready(direction of) {
   update([&](tick now) {
     (of == direction::input ? awaits_input_ : awaits_output_) = false;
+    if (of == direction::output) is_gathering_ = false;
     if (of == direction::input && state_.wants_input()) read(now);
   });
   memory_.enforce();

@@ -107,6 +107,7 @@ class socket_core final : public transport::waiter,
   std::unique_ptr<transport> transport_;
   detail::cell* actor_ = nullptr;
   bool awaits_input_ = false, awaits_output_ = false;
+  bool is_gathering_ = false;  ///< output is delayed until `on_ready`, although there is room
   tick buffering_since_ = socket_state::never, next_recheck_;
   handshake_handler on_handshake_;
   detail::drain_board::registration drain_hold_;

@@ -206,6 +206,11 @@ void socket_state::write(std::string_view payload, tick now) {
   rules_.frames.append_frame(unsent_.back(), payload);
 }
 
+bool socket_state::may_gather() const noexcept {
+  return decoder_.buffered() > 0 && reason_ == close_reason::none && can_write() &&
+         unsent_.size() < std::min(max_gathered_bytes, rules_.max_unsent_bytes / 2);
+}
+
 socket_state::room socket_state::output_room() const noexcept {
   if (reason_ != close_reason::none || is_output_broken_) return room::closed;
   return has_output() ? room::awaited : room::available;

@@ -39,6 +39,7 @@ class socket_state {
   static constexpr tick settle_ms = 60'000;
   /// A peer whose input pauses for this long is probably reading, and will cause no reset.
   static constexpr tick quiet_ms = 500;
+  static constexpr std::size_t max_gathered_bytes = std::size_t{16} * 1024;
 
   enum class action : std::uint8_t {
     none,
@@ -102,6 +103,9 @@ class socket_state {
   }
   /// Requires `can_write`, and a payload that the framing accepts.
   void write(std::string_view payload, tick now);
+  /// Whether the output is worth delaying, because the replies to further frames that have
+  /// already arrived can leave in the same system call.
+  bool may_gather() const noexcept;
   void half_close() noexcept { is_half_closing_ = true; }
   room output_room() const noexcept;
 
