@@ -42,8 +42,6 @@ constexpr milliseconds surplus_time{250};
 /// The maximum size of one write. Each write has its own deadline.
 constexpr std::size_t most_written = std::size_t{256} * 1024;
 
-std::string_view view_of(beast::string_view text) { return {text.data(), text.size()}; }
-
 std::string_view view_of(const beast::flat_buffer& buffer) {
   return {static_cast<const char*>(buffer.data().data()), buffer.size()};
 }
@@ -54,7 +52,8 @@ connection::connection(server::implementation& home, tcp::socket socket, bool is
     : home_(home),
       channel_(std::make_shared<channel>(std::move(socket))),
       is_surplus_(is_surplus),
-      buffer_(buffer_bytes(home.options.limits)) {
+      buffer_(buffer_bytes(home.options.limits)),
+      reader_(limits().header_bytes, limits().body_bytes) {
   error_code ignored;
   const auto peer = channel_->socket().remote_endpoint(ignored);
   from_this_machine_ = !ignored && peer.address().is_loopback();
@@ -96,8 +95,8 @@ void connection::close() {
 /// Leaves out the room for one read, which every connection has, and the part of a request's body
 /// that is only reserved.
 void connection::count_buffers() {
-  const std::size_t input = buffer_.capacity() - std::min(buffer_.capacity(), most_read) +
-                            (parser_ ? parser_->get().body().size() : 0);
+  const std::size_t input =
+      buffer_.capacity() - std::min(buffer_.capacity(), most_read) + reader_.body_size();
   buffers_->set(connection_buffers::part::messages, input + body_.capacity());
   buffers_->enforce();
 }
@@ -202,10 +201,7 @@ void connection::expect_request(milliseconds within) {
   is_privileged_ = false;
   continued_ = false;
   with_body_ = true;
-  header_.reset();
-  parser_.emplace();
-  parser_->header_limit(static_cast<std::uint32_t>(limits().header_bytes));
-  parser_->body_limit(limits().body_bytes);
+  reader_.restart();
 }
 
 void connection::read() {
@@ -233,32 +229,16 @@ bool connection::skip_empty_lines() {
   }
 }
 
-error_code connection::feed_parser() {
-  // Beast fails an assertion if it resumes a last chunk with fewer than its five bytes.
-  if (header_ && parser_->chunked() && buffer_.size() < 5 && view_of(buffer_).starts_with('0'))
-    return bhttp::error::need_more;
-  error_code failed;
-  try {
-    buffer_.consume(parser_->put(buffer_.data(), failed));
-  } catch (const std::length_error&) {
-    // Beast throws for a field above 64 KiB, and its header limit does not apply to trailers.
-    failed = bhttp::error::header_limit;
-  }
-  if (!header_) with_body_ = parser_->get().method() != bhttp::verb::head;
-  return failed;
-}
-
-/// Takes the complete header from the parser. Returns false, having refused the request, if the
-/// body cannot be decoded (RFC 9112, 6.1 and 6.3).
+/// Returns false, having refused the request, if the body cannot be decoded (RFC 9112, 6.1, 6.3).
 bool connection::accept_header() {
-  keep_ = parser_->get().keep_alive();
-  header_.emplace(std::exchange(parser_->get().base(), {}));
-  chunked_ = header_->version() >= 11;
-  const auto [first, end] = header_->equal_range(bhttp::field::transfer_encoding);
-  if (first == end) return true;
-  const std::string last = small_letters(view_of(std::prev(end)->value()));
-  const bool framed = chunked_ && parser_->chunked() && last.ends_with("chunked");
-  if (framed && last == "chunked" && std::next(first) == end) return true;
+  const request_head& head = reader_.head();
+  keep_ = head.keeps_alive();
+  chunked_ = head.is_1_1();
+  const std::size_t codings = head.count(bhttp::field::transfer_encoding);
+  if (codings == 0) return true;
+  const std::string last = small_letters(head.last(bhttp::field::transfer_encoding));
+  const bool framed = chunked_ && reader_.is_chunked() && last.ends_with("chunked");
+  if (framed && last == "chunked" && codings == 1) return true;
   refuse(framed ? 501 : 400, "unsupported Transfer-Encoding",
          "send Content-Length, or use HTTP/1.1 with chunked as the only coding");
   return false;
@@ -272,8 +252,11 @@ void connection::parse() {
     request_began_ = clock::now();
     deadline_ = request_began_ + limits().request_deadline;
   }
-  while (buffer_.size() > 0 && !parser_->is_done()) {
-    const error_code failed = feed_parser();
+  while (buffer_.size() > 0 && !reader_.is_done()) {
+    const bool had_head = reader_.has_head();
+    error_code failed;
+    buffer_.consume(reader_.feed(view_of(buffer_), failed));
+    with_body_ = reader_.head().method() != "HEAD";
     if (failed == bhttp::error::need_more) break;
     if (failed == bhttp::error::header_limit)
       return refuse(431, "the request's header is too large",
@@ -284,17 +267,18 @@ void connection::parse() {
     if (failed)
       return refuse(400, "invalid HTTP/1.1 request: " + failed.message(),
                     home_.tls ? "" : "this port speaks plain HTTP");
-    if (!header_ && parser_->is_header_done() && !accept_header()) return;
-    if (header_ && is_surplus_) return refuse_surplus();
+    if (!had_head && reader_.has_head() && !accept_header()) return;
+    if (reader_.has_head() && is_surplus_) return refuse_surplus();
   }
-  if (parser_->is_done()) handle_request();
+  if (reader_.is_done()) handle_request();
   else continue_reading();
 }
 
 void connection::continue_reading() {
   // RFC 9110, 10.1.1: the expectation is ignored in an HTTP/1.0 request.
-  const bool expects_continue = !continued_ && header_ && header_->version() >= 11 &&
-                                beast::iequals((*header_)[bhttp::field::expect], "100-continue");
+  const bool expects_continue =
+      !continued_ && reader_.has_head() && reader_.head().is_1_1() &&
+      small_letters(reader_.head().first(bhttp::field::expect)) == "100-continue";
   if (!expects_continue) return read();
   continued_ = true;
   const auto until = deadline_;
@@ -309,19 +293,18 @@ void connection::continue_reading() {
 /// authority replaces the Host header (RFC 9112, 3.2.2); both must pass the Host check.
 std::optional<response> connection::validate_request() {
   if (auto no = check_host()) return no;
-  if (const auto absolute = split_absolute_target(view_of(header_->target()))) {
-    header_->set(bhttp::field::host, absolute->authority);
-    header_->target(absolute->origin_form);
+  if (const auto absolute = split_absolute_target(reader_.head().target())) {
+    reader_.head().retarget(absolute->authority, absolute->origin_form);
     if (auto no = check_host()) return no;
   }
   return check_method();
 }
 
 std::optional<response> connection::check_host() const {
-  const auto hosts = header_->count(bhttp::field::host);
-  if (hosts > 1 || (hosts == 0 && header_->version() >= 11))
+  const auto hosts = reader_.head().count(bhttp::field::host);
+  if (hosts > 1 || (hosts == 0 && reader_.head().is_1_1()))
     return refusal(400, "the request needs one Host header");
-  const std::string_view host = view_of((*header_)[bhttp::field::host]);
+  const std::string_view host = reader_.head().first(bhttp::field::host);
   if (!is_authority(host)) return refusal(400, "invalid Host header", "send host or host:port");
   if (home_.options.for_anyone) return std::nullopt;
   const bool open_to_this_machine = !home_.options.token && !home_.tls && home_.loopback;
@@ -334,24 +317,23 @@ std::optional<response> connection::check_host() const {
 
 std::optional<response> connection::check_method() const {
   if (home_.options.for_anyone) return std::nullopt;
-  const auto& message = *header_;
-  const auto method = message.method();
-  if (method != bhttp::verb::get && method != bhttp::verb::head && method != bhttp::verb::post) {
-    response no = refusal(
-        405, "the method " + std::string{message.method_string()}.substr(0, 32) + " is not served",
-        "use GET, HEAD or POST");
+  const request_head& head = reader_.head();
+  const std::string_view method = head.method();
+  if (method != "GET" && method != "HEAD" && method != "POST") {
+    response no = refusal(405, "the method " + std::string{method.substr(0, 32)} + " is not served",
+                          "use GET, HEAD or POST");
     no.headers.emplace_back("Allow", "GET, HEAD, POST");
     return no;
   }
   // A cross-origin form or script can send a POST without a preflight, but not with this content
   // type and not without an Origin header.
-  if (method == bhttp::verb::post) {
-    const std::string_view origin = view_of(message[bhttp::field::origin]);
-    const std::string_view host = view_of(message[bhttp::field::host]);
+  if (method == "POST") {
+    const std::string_view origin = head.first(bhttp::field::origin);
+    const std::string_view host = head.first(bhttp::field::host);
     if (!origin.empty() && origin != (home_.tls ? "https://" : "http://") + std::string{host})
       return refusal(403, "a page of another site may not do this",
                      "the Origin header differs from the Host header");
-    const std::string type{message[bhttp::field::content_type]};
+    const std::string_view type = head.first(bhttp::field::content_type);
     if (type != "application/json" && !type.starts_with("application/json;"))
       return refusal(415, "the body of a POST has to be JSON",
                      "send Content-Type: application/json");
@@ -360,8 +342,7 @@ std::optional<response> connection::check_method() const {
 }
 
 bool connection::may_post() const {
-  const bool knows_token =
-      header_ && home_.accepts_token(view_of((*header_)[bhttp::field::authorization]));
+  const bool knows_token = home_.accepts_token(reader_.head().first(bhttp::field::authorization));
   if (!home_.tls) return home_.options.token ? knows_token : from_this_machine_;
   const auto& admins = home_.options.admins;
   return knows_token || std::any_of(admins.begin(), admins.end(), [this](const auto& one) {
@@ -369,24 +350,10 @@ bool connection::may_post() const {
          });
 }
 
-request connection::request_head() const {
-  const auto& message = header_ ? *header_ : parser_->get().base();
-  request asked;
-  asked.method = with_body_ ? std::string{message.method_string()} : "GET";
-  asked.accept = std::string{message[bhttp::field::accept]};
-  for (const auto& field : message) {
-    const auto& name = field.name_string();
-    std::string& value = asked.headers[small_letters({name.data(), name.size()})];
-    if (!value.empty()) value += field.name() == bhttp::field::cookie ? "; " : ", ";
-    value.append(field.value().data(), field.value().size());
-  }
-  return asked;
-}
-
 void connection::handle_request() {
-  std::string body = std::move(parser_->release().body());
+  std::string body = reader_.take_body();
   count_buffers();
-  const auto& message = *header_;
+  const request_head& head = reader_.head();
   const bool keep = keep_, with_body = with_body_;
   const auto refuse_this = [&](response no) {
     count_refusal(no);
@@ -394,15 +361,15 @@ void connection::handle_request() {
   };
   if (auto no = validate_request()) return refuse_this(std::move(*no));
   // RFC 9110, 9.3.7: this asks about the server, not about any resource of the handler.
-  if (message.method() == bhttp::verb::options && message.target() == "*")
+  if (head.method() == "OPTIONS" && head.target() == "*")
     return respond({.content_type = ""}, keep);
 
   std::string why;
-  const std::string_view text{message.target().data(), message.target().size()};
+  const std::string_view text = head.target();
   auto where = parse_target(text, why, home_.options.for_anyone);
   if (!where) return refuse_this(refusal(400, why, "see RFC 3986"));
 
-  request asked = request_head();
+  request asked = head.to_request();
   asked.target = text;
   asked.path = std::move(where->path);
   asked.query = std::move(where->query);
@@ -484,14 +451,14 @@ void connection::refuse_surplus() { respond(adapted(too_many_connections()), fal
 
 response connection::adapted(response refused) const {
   if (!home_.options.adapt_refusal) return refused;
-  return home_.options.adapt_refusal(request_head(), std::move(refused));
+  return home_.options.adapt_refusal(reader_.head().to_request(), std::move(refused));
 }
 
 void connection::count_refusal(const response& with) const {
   home_.counted.refused.fetch_add(1, std::memory_order_relaxed);
-  if (!home_.options.on_refused || !parser_) return;
-  const auto& head = header_ ? *header_ : parser_->get().base();
-  home_.options.on_refused({.method = std::string{head.method_string()},
+  if (!home_.options.on_refused) return;
+  const request_head& head = reader_.head();
+  home_.options.on_refused({.method = std::string{head.method()},
                             .path = {},
                             .peer = peer_,
                             .certificate = certificate_,
@@ -520,15 +487,17 @@ void connection::respond(response answer, bool keep, bool with_body) {
   if (!has_content) answer.body.clear();
   if (answer.records && !(with_body && has_content)) std::exchange(answer.records, nullptr)->end();
   keep_ = keep && !answer.records && !home_.ending;
-  head_ = format_head(answer, {.streamed = streamed, .chunked = chunked_, .keep_alive = keep_},
-                      std::time(nullptr));
+  head_.clear();
+  append_head(head_, answer, {.streamed = streamed, .chunked = chunked_, .keep_alive = keep_},
+              std::time(nullptr));
   records_ = std::move(answer.records);
 
   if (records_) {
     body_ = std::move(answer.body);
     return begin_stream();
   }
-  body_ = with_body ? std::move(answer.body) : std::string{};
+  if (with_body && answer.body.size() <= 1'024) head_ += answer.body;
+  else if (with_body) body_ = std::move(answer.body);
   write(head_, body_, [this] { on_written(); });
 }
 
@@ -622,7 +591,7 @@ void connection::upgrade(std::shared_ptr<stream> lines) {
   phase_ = phase::upgraded;
   report_response(101);
   records_ = std::move(lines);
-  session_ = websocket_session::accept(channel_, *header_, records_, buffers_, limits(),
+  session_ = websocket_session::accept(channel_, reader_.head(), records_, buffers_, limits(),
                                        [weak = weak_from_this()] {
                                          if (const auto me = weak.lock()) me->close();
                                        });
@@ -636,7 +605,7 @@ void connection::upgrade(std::shared_ptr<stream> lines) {
       if (session) session->flush();
     });
   });
-  header_.reset();
+  reader_.restart();
   buffer_.shrink_to_fit();
   count_buffers();
   if (home_.ending) session_->leave();

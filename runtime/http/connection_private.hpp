@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/http/connection_buffers_private.hpp>
+#include <coppice/runtime/http/request_reader_private.hpp>
 #include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/server_private.hpp>
 #include <coppice/runtime/http/websocket_private.hpp>
@@ -15,8 +16,6 @@
 #include <string_view>
 
 #include <boost/beast/core/flat_buffer.hpp>
-#include <boost/beast/http/parser.hpp>
-#include <boost/beast/http/string_body.hpp>
 
 namespace coppice::http {
 
@@ -66,7 +65,6 @@ class connection : public std::enable_shared_from_this<connection> {
   void read();
   void parse();
   bool skip_empty_lines();
-  boost::system::error_code feed_parser();
   bool accept_header();
   void continue_reading();
   void handle_request();
@@ -78,8 +76,6 @@ class connection : public std::enable_shared_from_this<connection> {
   std::optional<response> check_method() const;
   std::optional<response> validate_request();
   bool may_post() const;
-  /// The method and the headers of the current request, as far as they have been read.
-  request request_head() const;
   response adapted(response refused) const;
   void refuse_surplus();
   void count_refusal(const response& with) const;
@@ -108,9 +104,7 @@ class connection : public std::enable_shared_from_this<connection> {
   std::string certificate_;  ///< the client's name; empty until a TLS handshake completes
   bool from_this_machine_ = false;
   boost::beast::flat_buffer buffer_;
-  std::optional<boost::beast::http::request_parser<boost::beast::http::string_body>> parser_;
-  /// Taken from the parser before the body, because the parser adds trailers to its own fields.
-  std::optional<boost::beast::http::request_header<>> header_;
+  request_reader reader_;
   phase phase_ = phase::waiting;
   clock::time_point deadline_{}, since_{};
   clock::time_point request_began_ = clock::now();  ///< when its first byte was read

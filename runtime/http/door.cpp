@@ -97,17 +97,27 @@ auto release_reporter(const door& listener, detail::cell& here) {
 
 }  // namespace
 
+/// A pointer, because a request is moved many times before it is answered.
 struct door::arrival {
-  request what;
-  way_back answer;
-  server_clock::time_point until;
-  detail::owned_span trace{};
-  std::uint16_t flow = slot_queue<request>::flow_of(what.path);
-  detail::request_traits traits = detail::request_traits::of(what);
+  struct parts {
+    parts(request&& asked, way_back&& back, detail::owned_span span)
+        : what(std::move(asked)), answer(std::move(back)), trace(std::move(span)) {}
 
-  milliseconds time_left() const {
-    return std::chrono::duration_cast<milliseconds>(until - server_clock::now());
-  }
+    request what;
+    way_back answer;
+    server_clock::time_point until{};
+    detail::owned_span trace;
+    std::uint16_t flow = slot_queue<request>::flow_of(what.path);
+    detail::request_traits traits = detail::request_traits::of(what);
+
+    milliseconds time_left() const {
+      return std::chrono::duration_cast<milliseconds>(until - server_clock::now());
+    }
+  };
+
+  parts* operator->() const noexcept { return held.get(); }
+
+  std::unique_ptr<parts> held;
 };
 
 /// The current origin policy of the routers behind the listener. Thread-safe.
@@ -135,6 +145,7 @@ class door::handler_origins {
 struct door::request_inbox {
   std::mutex mutex;
   std::vector<arrival> arrived;
+  std::vector<arrival> taken;  ///< only for the listener; it keeps its capacity
   std::atomic<bool> was_full{false};
 };
 
@@ -151,18 +162,19 @@ door::door(const door_options& options, ref<request> to)
       admission_(std::make_unique<detail::admission_control>(*cell_, options_.max_wait.count())) {
   const auto take = [origins = origins_.get(), incoming = request_inbox_,
                      here = detail::cell_ptr{cell_},
-                     within = options_.deadline](request r, way_back back) {
+                     within = options_.deadline](request&& r, way_back&& back) {
     detail::owned_span trace = server_span(*here, r);
+    arrival a{std::make_unique<arrival::parts>(std::move(r), std::move(back), std::move(trace))};
     std::lock_guard lock{incoming->mutex};
-    incoming->arrived.push_back(
-        {std::move(r), std::move(back), server_clock::now() + within, std::move(trace)});
+    a->until = server_clock::now() + within;  // under the lock, so that the deadlines are in order
+    incoming->arrived.push_back(std::move(a));
     if (incoming->arrived.size() > 1) return;
     auto* const bell = new detail::event_node<door_bell>({});
     if (here->push(bell) == detail::lane::outcome::put) return;
     detail::destroy(bell);
     const arrival& refused = incoming->arrived.back();
-    refused.answer(origins->finish_refusal(refused.traits,
-                                           refusal(503, "the service is temporarily unavailable")));
+    refused->answer(origins->finish_refusal(
+        refused->traits, refusal(503, "the service is temporarily unavailable")));
     incoming->arrived.clear();
   };
   server_options settings = for_anyone(options_);
@@ -221,7 +233,7 @@ void door::serve() {
   if (is_stricter || cell_->now() >= next_review_) review_waiting(is_stricter);
   while (in_hand_ < options_.in_hand && !waiting_requests_->empty()) {
     arrival a = waiting_requests_->start();
-    if (const auto flow = a.flow; !start(std::move(a))) waiting_requests_->finish(flow);
+    if (const auto flow = a->flow; !start(std::move(a))) waiting_requests_->finish(flow);
   }
   if (in_hand_ < options_.in_hand) {
     admission_->on_idle();
@@ -230,7 +242,7 @@ void door::serve() {
   if (waiting_requests_->empty()) return;
   admission_->on_wait();
   if (cell_->now() < wake_at_) return;
-  const milliseconds waited = options_.deadline - waiting_requests_->oldest().time_left();
+  const milliseconds waited = options_.deadline - waiting_requests_->oldest()->time_left();
   const milliseconds delay = options_.max_wait == milliseconds{0}
                                  ? departure_poll_interval
                                  : std::min(departure_poll_interval, options_.max_wait - waited);
@@ -240,17 +252,19 @@ void door::serve() {
 
 void door::take_arrivals() {
   std::unique_lock lock{request_inbox_->mutex};
-  std::vector<arrival> arrived = std::exchange(request_inbox_->arrived, {});
+  std::vector<arrival>& taken = request_inbox_->taken;
+  taken.swap(request_inbox_->arrived);
   lock.unlock();
-  for (arrival& a : arrived) admit(std::move(a));
+  for (arrival& a : taken) admit(std::move(a));
+  taken.clear();
 }
 
 void door::admit(arrival a) {
   constexpr auto normal = detail::priority_level::normal;
-  const auto flow = a.flow;
+  const auto flow = a->flow;
   const std::size_t present = in_hand_ + waiting_requests_->size();
   if (present < options_.in_hand) return waiting_requests_->add(flow, std::move(a));
-  if (preflights_ < extra_preflights && origins_->is_allowed_preflight(a.traits))
+  if (preflights_ < extra_preflights && origins_->is_allowed_preflight(a->traits))
     return forward_preflight(std::move(a));
   // The waiting requests of one path must not use up the connections.
   if (cell_->now() < crowded_until_ && waiting_requests_->is_heavy(flow) &&
@@ -258,7 +272,7 @@ void door::admit(arrival a) {
     admission_->report_refusal(normal);
     return shed(a);
   }
-  if (!admission_->admit(normal, cell_->deadline_in(a.time_left().count()),
+  if (!admission_->admit(normal, cell_->deadline_in(a->time_left().count()),
                          waiting_requests_->ahead_of(flow)))
     return shed(a);
   waiting_requests_->add(flow, std::move(a));
@@ -268,10 +282,10 @@ void door::admit(arrival a) {
 void door::drop_overdue() {
   for (; !waiting_requests_->empty(); waiting_requests_->take_oldest()) {
     const arrival& a = waiting_requests_->oldest();
-    const milliseconds left = a.time_left();
+    const milliseconds left = a->time_left();
     if (left <= milliseconds{0}) {
       admission_->on_miss();
-      note_refused(a.trace, *cell_, errc::expired);
+      note_refused(a->trace, *cell_, errc::expired);
     } else if (options_.max_wait > milliseconds{0} &&
                options_.deadline - left > options_.max_wait) {
       admission_->on_max_wait(detail::priority_level::normal);
@@ -288,8 +302,8 @@ void door::review_waiting(bool is_stricter) {
   std::vector<arrival> all;
   while (!waiting_requests_->empty()) all.push_back(waiting_requests_->take_oldest());
   for (arrival& a : all) {
-    const auto flow = a.flow;
-    if (!a.answer.wanted()) note_refused(a.trace, *cell_, errc::expired);
+    const auto flow = a->flow;
+    if (!a->answer.wanted()) note_refused(a->trace, *cell_, errc::expired);
     else if (is_stricter) admit(std::move(a));
     else waiting_requests_->add(flow, std::move(a));
   }
@@ -297,9 +311,9 @@ void door::review_waiting(bool is_stricter) {
 
 /// False: the request takes no slot.
 bool door::start(arrival a) {
-  const milliseconds left = a.time_left();
-  if (left <= milliseconds{0} || !a.answer.wanted()) {
-    note_refused(a.trace, *cell_, errc::expired);
+  const milliseconds left = a->time_left();
+  if (left <= milliseconds{0} || !a->answer.wanted()) {
+    note_refused(a->trace, *cell_, errc::expired);
     return false;
   }
   if (!admission_->may_start(detail::priority_level::normal, cell_->deadline_in(left.count()),
@@ -309,12 +323,12 @@ bool door::start(arrival a) {
   }
   admission_->on_start(++in_hand_);
   const bool starts_late = 2 * left < options_.deadline;
-  if (a.trace) detail::begin_span(a.trace, *cell_);
-  const detail::trace_scope scope{a.trace};
-  auto asking = ask(to_, std::exchange(a.what, {}), left);
+  if (a->trace) detail::begin_span(a->trace, *cell_);
+  const detail::trace_scope scope{a->trace};
+  auto asking = ask(to_, std::move(a->what), left);
   std::move(asking).then([this, starts_late, a = std::move(a)](result<response> r) mutable {
     --in_hand_;
-    waiting_requests_->finish(a.flow);
+    waiting_requests_->finish(a->flow);
     if (starts_late && !r && r.error().code() == errc::timeout) note_late_timeout();
     respond(a, std::move(r));
     serve();
@@ -325,9 +339,9 @@ bool door::start(arrival a) {
 /// A router answers a preflight without asking another actor, so the preflight needs no slot.
 void door::forward_preflight(arrival a) {
   ++preflights_;
-  if (a.trace) detail::begin_span(a.trace, *cell_);
-  const detail::trace_scope scope{a.trace};
-  auto asking = ask(to_, std::exchange(a.what, {}), options_.deadline);
+  if (a->trace) detail::begin_span(a->trace, *cell_);
+  const detail::trace_scope scope{a->trace};
+  auto asking = ask(to_, std::move(a->what), options_.deadline);
   std::move(asking).then([this, a = std::move(a)](result<response> r) mutable {
     --preflights_;
     respond(a, std::move(r));
@@ -335,14 +349,14 @@ void door::forward_preflight(arrival a) {
 }
 
 void door::respond(arrival& a, result<response> outcome) {
-  response with = outcome ? std::move(*outcome) : refuse(outcome.error(), a.traits);
+  response with = outcome ? std::move(*outcome) : refuse(outcome.error(), a->traits);
   // A lower status has a message from the handler, which the listener must not share with pages.
   const bool is_own_error = !outcome && with.status >= 500;
-  if (a.trace && is_own_error) fail_span(*a.trace, outcome.error().code(), outcome.error().why());
-  note_status(a.trace.get(), with.status, 500);
-  a.trace.end();
-  if (is_own_error) with = origins_->finish_refusal(a.traits, std::move(with));
-  answered(a.answer, std::move(with));
+  if (a->trace && is_own_error) fail_span(*a->trace, outcome.error().code(), outcome.error().why());
+  note_status(a->trace.get(), with.status, 500);
+  a->trace.end();
+  if (is_own_error) with = origins_->finish_refusal(a->traits, std::move(with));
+  answered(a->answer, std::move(with));
 }
 
 /// A request has timed out after spending most of its time here. Few expire while they wait,
@@ -354,10 +368,10 @@ void door::note_late_timeout() {
 }
 
 void door::shed(const arrival& a) {
-  response busy = refuse(error{errc::overloaded}, a.traits);
-  note_refused(a.trace, *cell_, errc::overloaded);
-  note_status(a.trace.get(), busy.status, 500);
-  answered(a.answer, origins_->finish_refusal(a.traits, std::move(busy)));
+  response busy = refuse(error{errc::overloaded}, a->traits);
+  note_refused(a->trace, *cell_, errc::overloaded);
+  note_status(a->trace.get(), busy.status, 500);
+  answered(a->answer, origins_->finish_refusal(a->traits, std::move(busy)));
 }
 
 void door::answered(const way_back& to, response with) {

@@ -14,8 +14,6 @@ namespace coppice::http {
 
 namespace {
 
-constexpr std::size_t usual_head_bytes = 256;
-
 bool is_alphanumeric_or(std::string_view others, std::string_view text) {
   return std::all_of(text.begin(), text.end(), [&](char c) {
     return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
@@ -52,6 +50,45 @@ std::string_view cached_date(std::time_t now) {
   thread_local std::string text;
   if (text.empty() || now != formatted_at) text = format_date(formatted_at = now);
   return text;
+}
+
+/// The status line, and all headers but those of the framing.
+void append_description(std::string& head, const response& answer, std::time_t now) {
+  const auto reason = obsolete_reason(static_cast<boost::beast::http::status>(answer.status));
+  head.append("HTTP/1.1 ").append(std::to_string(answer.status)).append(" ");
+  head.append(reason.data(), reason.size()).append("\r\n");
+  const auto& headers = answer.headers;
+  const auto occurs = [&](const char* name, auto from) {
+    return std::any_of(from, headers.end(),
+                       [&](const auto& h) { return boost::beast::iequals(h.first, name); });
+  };
+  const auto by_default = [&](const char* name, std::string_view value) {
+    if (!value.empty() && !occurs(name, headers.begin())) append_header(head, name, value);
+  };
+  if (allows_content(answer.status)) by_default("Content-Type", answer.content_type);
+  by_default("Cache-Control", "no-store");
+  by_default("X-Content-Type-Options", "nosniff");
+  by_default("Date", cached_date(now));
+  for (auto h = headers.begin(); h != headers.end(); ++h) {
+    const std::string name = small_letters(h->first);
+    const bool replaced = is_singleton_header(name) && occurs(name.c_str(), h + 1);
+    if (is_token(name) && !is_framing_header(name) && !replaced)
+      append_header(head, h->first, h->second);
+  }
+}
+
+/// For a response without headers of its own. Valid until the next call on this thread.
+std::string_view cached_description(const response& answer, std::time_t now) {
+  thread_local struct {
+    unsigned status = 0;
+    std::time_t at = 0;
+    std::string content_type, text;
+  } last;
+  if (answer.status != last.status || now != last.at || answer.content_type != last.content_type) {
+    last = {answer.status, now, answer.content_type, {}};
+    append_description(last.text, answer, now);
+  }
+  return last.text;
 }
 
 }  // namespace
@@ -111,39 +148,17 @@ std::string format_date(std::time_t time) {
 
 bool allows_content(unsigned status) { return status != 204 && status != 205 && status != 304; }
 
-std::string format_head(const response& answer, response_framing framing, std::time_t now) {
-  const auto reason = obsolete_reason(static_cast<boost::beast::http::status>(answer.status));
-  std::string head;
-  head.reserve(usual_head_bytes);
-  head.append("HTTP/1.1 ").append(std::to_string(answer.status)).append(" ");
-  head.append(reason.data(), reason.size()).append("\r\n");
-  const auto& headers = answer.headers;
-  const auto occurs = [&](const char* name, auto from) {
-    return std::any_of(from, headers.end(),
-                       [&](const auto& h) { return boost::beast::iequals(h.first, name); });
-  };
-  const auto by_default = [&](const char* name, std::string_view value) {
-    if (!value.empty() && !occurs(name, headers.begin())) append_header(head, name, value);
-  };
-  if (allows_content(answer.status)) by_default("Content-Type", answer.content_type);
-  by_default("Cache-Control", "no-store");
-  by_default("X-Content-Type-Options", "nosniff");
-  by_default("Date", cached_date(now));
-  for (auto h = headers.begin(); h != headers.end(); ++h) {
-    const std::string name = small_letters(h->first);
-    const bool replaced = is_singleton_header(name) && occurs(name.c_str(), h + 1);
-    if (is_token(name) && !is_framing_header(name) && !replaced)
-      append_header(head, h->first, h->second);
-  }
+void append_head(std::string& to, const response& answer, response_framing framing,
+                 std::time_t now) {
+  if (answer.headers.empty()) to += cached_description(answer, now);
+  else append_description(to, answer, now);
   // RFC 9112, 6.3: 204 and 304 end with their headers, but 205 needs a length.
   if (answer.status != 204 && answer.status != 304) {
     if (!framing.streamed)
-      append_header(head, "Content-Length", std::to_string(answer.body.size()));
-    else if (framing.chunked) append_header(head, "Transfer-Encoding", "chunked");
+      to.append("Content-Length: ").append(std::to_string(answer.body.size())).append("\r\n");
+    else if (framing.chunked) to += "Transfer-Encoding: chunked\r\n";
   }
-  append_header(head, "Connection", framing.keep_alive ? "keep-alive" : "close");
-  head += "\r\n";
-  return head;
+  to += framing.keep_alive ? "Connection: keep-alive\r\n\r\n" : "Connection: close\r\n\r\n";
 }
 
 }  // namespace coppice::http

@@ -46,7 +46,8 @@ struct response_framing {
   bool keep_alive = false;
 };
 
-/// The status line and the headers of a response, including the final empty line.
-std::string format_head(const response& answer, response_framing framing, std::time_t now);
+/// Appends the status line and the headers of a response, including the final empty line.
+void append_head(std::string& to, const response& answer, response_framing framing,
+                 std::time_t now);
 
 }  // namespace coppice::http

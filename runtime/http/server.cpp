@@ -124,7 +124,9 @@ void server::implementation::admit(int descriptor) {
   }
   if (is_surplus && (tls || !options.adapt_refusal)) {
     const response busy = too_many_connections();
-    const std::string all = format_head(busy, {}, std::time(nullptr)) + busy.body;
+    std::string all;
+    append_head(all, busy, {}, std::time(nullptr));
+    all += busy.body;
     socket.non_blocking(true, ignored);
     if (!tls) socket.write_some(asio::buffer(all), ignored);
     socket.shutdown(tcp::socket::shutdown_send, ignored);

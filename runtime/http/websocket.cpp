@@ -38,10 +38,18 @@ class beast_session final : public websocket_session,
         [](boost::beast::websocket::response_type& r) { r.set("Server", "coppice"); }});
   }
 
-  void start(const boost::beast::http::request_header<>& upgrade) {
+  void start(const request_head& head) {
+    const auto text = [](std::string_view x) {
+      return boost::beast::string_view{x.data(), x.size()};
+    };
+    boost::beast::websocket::request_type upgrade;
+    upgrade.method_string(text(head.method()));
+    upgrade.version(head.is_1_1() ? 11 : 10);
+    head.each_field([&](std::string_view name, std::string_view value) {
+      upgrade.insert(text(name), text(value));
+    });
     socket_.async_accept(
-        boost::beast::websocket::request_type{upgrade},
-        [me = shared_from_this()](failure failed) { me->on_written(failed, true); });
+        upgrade, [me = shared_from_this()](failure failed) { me->on_written(failed, true); });
   }
 
   void flush() override {
@@ -183,9 +191,9 @@ class beast_session final : public websocket_session,
 };
 
 std::shared_ptr<websocket_session> websocket_session::accept(
-    std::shared_ptr<channel> over, const boost::beast::http::request_header<>& upgrade,
-    std::shared_ptr<stream> lines, std::shared_ptr<connection_buffers> buffers,
-    const limits& bounds, std::function<void()> on_end) {
+    std::shared_ptr<channel> over, const request_head& upgrade, std::shared_ptr<stream> lines,
+    std::shared_ptr<connection_buffers> buffers, const limits& bounds,
+    std::function<void()> on_end) {
   auto made = std::make_shared<beast_session>(std::move(over), std::move(lines), std::move(buffers),
                                               bounds, std::move(on_end));
   made->start(upgrade);

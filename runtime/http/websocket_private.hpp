@@ -2,9 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/http/channel_private.hpp>
-#include <coppice/runtime/http/http.hpp>
-
-#include <boost/beast/http/message.hpp>
+#include <coppice/runtime/http/request_head_private.hpp>
 
 namespace coppice::http {
 
@@ -12,10 +10,12 @@ namespace coppice::http {
 class websocket_session {
  public:
   /// Completes the handshake. `on_end` must close the channel; it may be called several times.
-  static std::shared_ptr<websocket_session> accept(
-      std::shared_ptr<channel> over, const boost::beast::http::request_header<>& upgrade,
-      std::shared_ptr<stream> lines, std::shared_ptr<connection_buffers> buffers,
-      const limits& bounds, std::function<void()> on_end);
+  static std::shared_ptr<websocket_session> accept(std::shared_ptr<channel> over,
+                                                   const request_head& upgrade,
+                                                   std::shared_ptr<stream> lines,
+                                                   std::shared_ptr<connection_buffers> buffers,
+                                                   const limits& bounds,
+                                                   std::function<void()> on_end);
   virtual ~websocket_session() = default;
 
   /// The stream has lines, or has ended.
