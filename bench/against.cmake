@@ -5,6 +5,8 @@ set(bench_sources ${CMAKE_CURRENT_LIST_DIR})
 function(add_bench_services)
   add_executable(against_counter_service EXCLUDE_FROM_ALL ${bench_sources}/counter_service.cpp)
   target_link_libraries(against_counter_service PRIVATE coppice_runtime)
+  add_executable(against_network_service EXCLUDE_FROM_ALL ${bench_sources}/network/service.cpp)
+  target_link_libraries(against_network_service PRIVATE coppice_runtime)
   add_executable(against_aged_service EXCLUDE_FROM_ALL ${bench_sources}/aged/service.cpp)
   target_link_libraries(against_aged_service PRIVATE coppice_runtime)
 

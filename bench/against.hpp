@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <iostream>
 #include <optional>
+#include <sstream>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -25,6 +26,19 @@ namespace coppice::bench {
 /// What one row gave in one round: this build, the other one, this build again.
 struct turn {
   figures before, other, after;
+
+  /// Takes the output of a program that has measured all three, and has marked their lines with
+  /// `1:`, `2:` and `3:`. Returns what is wrong with the output, or nothing.
+  std::string add_numbered(const std::string& output) {
+    for (const auto& [prefix, into] : {std::pair{"1:", &before}, {"2:", &other}, {"3:", &after}}) {
+      std::istringstream lines(output);
+      std::string own;
+      for (std::string line; std::getline(lines, line);)
+        if (line.starts_with(prefix)) own += line.substr(2) + '\n';
+      if (auto failure = into->add(ours, own); !failure.empty()) return failure;
+    }
+    return {};
+  }
 };
 
 struct comparison {
@@ -115,6 +129,11 @@ inline constexpr release_target release_targets[] = {
     {"0935fd14", "ask", 0.95},
     {"0935fd14", "fan_in_4", 0.95},
     {"0935fd14", "counting", 0.95},
+    // Release 0.6 again, for the cost of the network.
+    {"0935fd14", "route_plain", 1.5},
+    {"0935fd14", "route_plain_500", 1.5},
+    {"0935fd14", "route_durable", 1.25},
+    {"0935fd14", "idle_cluster", 2.0},
 };
 
 inline std::optional<double> target_against(const std::string& commit, const std::string& row) {
@@ -196,6 +215,16 @@ class other_build {
     build("-DCMAKE_PROJECT_coppice_INCLUDE=" + (sources / "against.cmake").string(),
           {"against_counter_service", "coppice_command"});
     return {build_ / "against_counter_service", build_ / "runtime" / "coppice"};
+  }
+
+  /// The same for the network service. Empty if the commit is older than release 0.6.
+  strings build_network_service(const std::filesystem::path& sources) const {
+    const strings is_recent = {"git",           "-C",       tree_, "merge-base",
+                               "--is-ancestor", "0935fd14", "HEAD"};
+    if (!run(is_recent, std::chrono::seconds(60)).failure.empty()) return {};
+    build("-DCMAKE_PROJECT_coppice_INCLUDE=" + (sources / "against.cmake").string(),
+          {"against_network_service", "coppice_command"});
+    return {build_ / "against_network_service", build_ / "runtime" / "coppice"};
   }
 
   /// Builds the Savina rows below `sources` with the commit's libraries, and returns the program.

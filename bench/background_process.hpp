@@ -9,14 +9,23 @@
 
 #include <chrono>
 #include <cstdint>
+#include <filesystem>
 #include <fstream>
 #include <functional>
+#include <map>
 #include <stdexcept>
 #include <string>
 #include <thread>
 
 /// Servers that run on loopback while a row is measured.
 namespace coppice::bench {
+
+/// What the kernel has counted for a thread.
+struct thread_usage {
+  std::string name;
+  double cpu_seconds = 0;
+  double context_switches = 0;  ///< voluntary and involuntary
+};
 
 /// Runs a command until it is destroyed. The command's standard output is discarded.
 class background_process {
@@ -55,6 +64,27 @@ class background_process {
     for (std::string word; totals >> word;)
       if (word == "Rss:" && totals >> kib) return 1'024 * kib;
     throw std::runtime_error("/proc/PID/smaps_rollup has no Rss");
+  }
+  /// The threads that exist now, by their ids.
+  std::map<std::string, thread_usage> threads() const {
+    std::map<std::string, thread_usage> all;
+    const std::filesystem::path tasks = "/proc/" + std::to_string(pid_) + "/task";
+    for (const auto& entry : std::filesystem::directory_iterator(tasks)) {
+      const std::filesystem::path& task = entry.path();
+      thread_usage& thread = all[task.filename()];
+      double number = 0;
+      if (std::ifstream(task / "schedstat") >> number) thread.cpu_seconds = number / 1e9;
+      std::getline(std::ifstream(task / "comm"), thread.name);
+      std::ifstream status(task / "status");
+      for (std::string word; status >> word;)
+        if (word.ends_with("ctxt_switches:") && status >> number) thread.context_switches += number;
+    }
+    return all;
+  }
+  double context_switches() const {
+    double sum = 0;
+    for (const auto& [id, thread] : threads()) sum += thread.context_switches;
+    return sum;
   }
 
  private:

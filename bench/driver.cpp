@@ -81,6 +81,7 @@ constexpr target targets[] = {
     {"http_routes", {}, {}, 0.8},
     {"socket_echo", {}, {}, 0.6},
     {"tcp_echo", {}, 1.5},
+    {"tcp_echo_16", {}, 5.0},
     {"http_client", {}, {}, 0.8},
     {"traced_http", {}, {}, 0.95},
     {"dashboards_10", {}, {}, 0.95},
@@ -135,6 +136,13 @@ constexpr std::pair<std::string_view, double> own_limits[] = {
     {"failover_p99", 300},
     {"tcp_idle_1500", 4'096},
     {"tcp_idle_15000", 4'096},
+    {"route_serial_stage", 0.25},
+    {"idle_cpu_tcp", 1.5},
+    {"idle_cpu_tls", 1.5},
+    {"idle_cpu_http", 1.5},
+    {"idle_cpu_https", 1.5},
+    {"idle_cpu_stream", 1.5},
+    {"idle_cpu_websocket", 1.5},
     {"queued_http_disk", 2.5},
     {"takeover_100k", 10},
     {"queue_backlog", 200},
@@ -259,11 +267,16 @@ class bench {
       service->after_row = other.build_service(BENCH_SOURCES);
       theirs.push_back(*service);
     }
+    const auto network = network_rows_against(other);
     for (int round = 1; round <= options_.rounds; ++round) {
       std::cerr << "round " << round << " of " << options_.rounds << ":";
       for (const auto& row : names()) {
         if (!is_due(row, round)) continue;
         announce(row);
+        if (network && network->has(row)) {
+          compare_in_one_run(*network, row, round);
+          continue;
+        }
         const auto *here = program_for(mine, row), *there = program_for(theirs, row);
         if (!here || !there) {
           std::cerr << (here ? " (not in " + other.name() + ")" : " (no program's row)");
@@ -327,10 +340,37 @@ class bench {
     return found;
   }
 
+  // The network rows for this build's service. Empty if they have not been built.
+  std::optional<program> network_rows() const {
+    auto found = optional_rows("bench_network_rows");
+    if (found)
+      found->after_row = {(folder_ / "bench_network_service").string() + "," BENCH_COMMAND};
+    return found;
+  }
+
+  // The same for this build, the other one, and this one again. Empty if there is nothing to run.
+  std::optional<program> network_rows_against(const other_build& other) const {
+    auto found = network_rows();
+    if (!found || !has_chosen_row({*found})) return {};
+    const strings theirs = other.build_network_service(BENCH_SOURCES);
+    if (theirs.empty()) return {};
+    const std::string mine = found->after_row.front();
+    found->after_row = {mine, theirs[0] + "," + theirs[1], mine};
+    return found;
+  }
+
+  void compare_in_one_run(const program& all_builds, const std::string& row, int round) {
+    auto result = run(all_builds.command(row), 3 * options_.timeout);
+    turn t;
+    if (result.failure.empty()) result.failure = t.add_numbered(result.output);
+    if (result.failure.empty()) comparisons_.add(t);
+    else fail(ours, row, round, result.failure);
+  }
+
   void find_our_programs() {
     programs_[ours] = programs_in(folder_);
-    for (const char* name : {"bench_service_rows", "bench_tcp_rows"})
-      if (const auto built = optional_rows(name)) programs_[ours].push_back(*built);
+    for (const auto& built : {optional_rows("bench_service_rows"), network_rows()})
+      if (built) programs_[ours].push_back(*built);
     for (const auto& line : split(query(guarded(), "--list-guards"), '\n')) {
       std::istringstream words(line);
       std::string name;
@@ -379,10 +419,10 @@ class bench {
     peer.rows = split(query(peer, "--list"), '\n');
     otp_version_ = query(peer, "--version");
     programs_[otp] = {peer};
-    if (auto client = optional_rows("bench_tcp_rows")) {
-      client->after_row = {scratch_.path().string()};
-      programs_[otp].push_back(*client);
-    }
+    // The network rows start OTP's server themselves, so that it takes turns with ours.
+    for (program& mine : programs_[ours])
+      if (mine.has("tcp_echo"))
+        mine.after_row.insert(mine.after_row.end(), {"--otp", scratch_.path().string()});
   }
 
   static void announce(std::string_view row) { std::cerr << " " << row << std::flush; }

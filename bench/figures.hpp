@@ -22,6 +22,8 @@ enum contender { ours, caf_stealing, caf_sharing, otp, reference, contenders };
 
 inline constexpr std::string_view ledger_prefix = "ledger:";
 inline constexpr std::string_view reference_prefix = "reference:";
+/// Marks the figure of an OTP server that one of our programs has measured.
+inline constexpr std::string_view otp_prefix = "otp:";
 /// `NAME@VARIANT` is the figure NAME for one of several subjects that a row measures side by side.
 inline constexpr char variant_separator = '@';
 
@@ -81,12 +83,14 @@ class figures {
       double value = 0;
       if (!(words >> name >> value >> unit) || words >> surplus || !std::isfinite(value))
         return "printed '" + line + "', expected NAME VALUE UNIT";
-      const bool compared = name.starts_with(reference_prefix);
-      if (compared) name.erase(0, reference_prefix.size());
+      const contender owner = name.starts_with(reference_prefix) ? reference
+                              : name.starts_with(otp_prefix)     ? otp
+                                                                 : who;
+      if (owner != who) name.erase(0, name.find(':') + 1);
       auto& figure = find(name, unit);
       if (figure.unit != unit)
         return "printed " + name + " in " + unit + ", the others in " + figure.unit;
-      figure.samples[compared ? reference : who].push_back(value);
+      figure.samples[owner].push_back(value);
     }
     return taken > 0 ? "" : "printed no figure";
   }
