@@ -144,6 +144,16 @@ delayed_threads() {
     LD_PRELOAD=libthread_delays.so suite test --label-regex '^threads$' --repeat until-fail:3
 }
 
+# The suites with client sockets run with four workers.
+threaded_under_tsan() {
+  local sockets='^(http|routes|tcp)\.'
+  need build tsan threaded_tests four_processors || return
+  suite tsan --label-regex '^threads$' --label-exclude '^(concurrency|config)$' \
+    --exclude-regex "$sockets"
+  LD_LIBRARY_PATH=$PWD/build/tsan/tests${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH} \
+    LD_PRELOAD=libfour_processors.so suite tsan --label-regex '^threads$' --tests-regex "$sockets"
+}
+
 # Without CAF_ROOT the script skips. With it, the default build must still find the default CAF.
 other_caf() {
   [ -z "${CAF_ROOT:-}" ] || CAF_ROOT='' need build test coppice_command auction || return
@@ -168,10 +178,7 @@ run_part() {
       kafka_memory
       stalled_clients_memory
       ;;
-    release:tsan)
-      need build tsan threaded_tests &&
-        suite tsan --label-regex '^threads$' --label-exclude '^(concurrency|config)$'
-      ;;
+    release:tsan) threaded_under_tsan ;;
     release:tsan-install) step calmly tests/tsan/installed.sh ;;
     release:debian13 | debian13) step tests/systems/container.sh sh -c './dev demo && ./dev test' ;;
     unstable) step tests/systems/debian.sh sid ./dev demo ;;

@@ -59,9 +59,7 @@ target_link_libraries(bench_network_service PRIVATE coppice_runtime)
 add_executable(bench_network_rows EXCLUDE_FROM_ALL network/network_rows.cpp)
 target_include_directories(bench_network_rows PRIVATE .)
 target_link_libraries(bench_network_rows PRIVATE OpenSSL::SSL)
-# `./dev bench` builds the network rows through this target.
-add_custom_target(bench_tcp_rows)
-add_dependencies(bench_tcp_rows bench_network_rows bench_network_service coppice_command)
+add_dependencies(bench_network_rows bench_network_service coppice_command)
 
 # What goes to servers, which servers.sh starts.
 add_executable(bench_server_rows server_rows.cpp)

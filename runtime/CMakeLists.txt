@@ -89,8 +89,9 @@ coppice_engine(kafka RdKafka::rdkafka)
 # Asio takes longer to compile than all that is done with it: once for those who need it.
 set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp wire/socket_link.cpp
                             wire/sockets.cpp wire/credential_watch.cpp
-                            http/channel.cpp http/client.cpp http/connection.cpp http/server.cpp
-                            http/request_reader.cpp http/websocket.cpp
+                            http/client.cpp http/connection.cpp http/connection_requests.cpp
+                            http/connection_responses.cpp http/request_reader.cpp http/server.cpp
+                            http/websocket.cpp
                             PROPERTIES UNITY_GROUP asio)
 # An object of their own, which the linker leaves out unless a program uses the HTTP client.
 set_source_files_properties(http/fetch.cpp http/redirect.cpp http/transfer.cpp

@@ -22,7 +22,7 @@ endfunction()
 
 real_time_files(actors codec_peers coroutine_constructs deferred_work eventually handler_times
                 lifetime missing_threads outside own_thread printer scheduler stall stress
-                busy_workers using_namespace)
+                busy_workers using_namespace io_poller)
 real_time_files(cluster attacks cluster configuration crowds liveness_suspended members silent
                 supervisor_calls channel_threads)
 real_time_files(command backup bring_up failure_views load modes output pids remote store
@@ -42,7 +42,7 @@ real_time_files(runtime actor_log flood log log_writer memory_keeper metrics nod
 real_time_files(single killed)
 real_time_files(store client engine killed layout rewind serving store)
 real_time_files(supervision stuck)
-real_time_files(tcp loopback network tls tls_trust)
+real_time_files(tcp loopback network tls tls_trust workers)
 real_time_files(trace node)
 real_time_files(wire certificates links poller tls)
 
@@ -56,6 +56,8 @@ add_dependencies(threaded_tests coppice_command)
 # `./dev check delays` preloads this library into them.
 add_library(thread_delays MODULE EXCLUDE_FROM_ALL delays/thread_delays.cpp)
 target_compile_options(thread_delays PRIVATE -O2)
+# `./dev check release:tsan` preloads this one into the tests with sockets.
+add_library(four_processors MODULE EXCLUDE_FROM_ALL delays/four_processors.cpp)
 
 function(real_time_tests)
   set_property(TEST ${ARGN} APPEND PROPERTY LABELS real_time)

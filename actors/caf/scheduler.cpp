@@ -75,7 +75,8 @@ void scheduler::wake_one() noexcept {
       if (clock_asleep_.load(std::memory_order_relaxed)) clock_parker_.wake();
       return;
     }
-    const int i = std::countr_zero(sleeping);
+    const std::uint64_t parked = sleeping & ~polling_worker_.load(std::memory_order_relaxed);
+    const int i = std::countr_zero(parked ? parked : sleeping);
     const std::uint64_t bit = std::uint64_t{1} << i;
     if (sleepers_.fetch_and(~bit, std::memory_order_seq_cst) & bit) {
       workers_[static_cast<std::size_t>(i)].load(std::memory_order_acquire)->park.wake();
@@ -150,15 +151,16 @@ void scheduler::run_clock() {
     home_.overloads.advance(now);
     sample_saturation(now);
     look_after_workers(now);
+    look_after_sockets();
     look_for_stalls();
-    if (!all_asleep()) {
+    if (!all_asleep() || !are_sockets_attended()) {
       constexpr std::chrono::nanoseconds beat = 1ms;
       clock_parker_.wait(&beat);
       continue;
     }
     clock_asleep_.store(true, std::memory_order_seq_cst);
     home_.clock.sleeping(true);
-    if (all_asleep() && !stopping_.load(std::memory_order_seq_cst)) {
+    if (all_asleep() && are_sockets_attended() && !stopping_.load(std::memory_order_seq_cst)) {
       // A thread that wakes a worker does not pay for waking the clock too, so look now and then
       // whether a handler has got stuck meanwhile.
       tick left = std::clamp<tick>(options_.stall_limit.count(), 10, 1'000);

@@ -14,8 +14,10 @@
 #include <caf/resumable.hpp>
 
 #include <coppice/actors/caf/adapter_private.hpp>
+#include <coppice/actors/caf/socket_turns_private.hpp>
 #include <coppice/actors/caf/threads_private.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/io_poller_private.hpp>
 #include <coppice/actors/detail/run_queue.hpp>
 #include <coppice/actors/detail/stalled_handler_private.hpp>
 #include <coppice/actors/system.hpp>
@@ -42,7 +44,8 @@ struct handler_watch {
 /// run_queue; jobs from outside go through one injection queue. An idle worker searches for a
 /// while, then parks; a thread that adds a job wakes one worker unless one searches already. A
 /// clock thread drives the tick and the wheels and looks after workers that do not come back; it
-/// sleeps while all workers sleep.
+/// sleeps while all workers sleep. If the system has sockets, one idle worker sleeps in their
+/// `io_poller`, and busy workers serve them between jobs.
 class scheduler final : public scheduler_base {
  public:
   static constexpr std::size_t max_workers = 64;
@@ -62,6 +65,9 @@ class scheduler final : public scheduler_base {
   /// Starts a thread, then makes a cell that has it to itself. Throws `bad_result` when there are
   /// as many as there may be, or the thread cannot be started.
   cell_ptr make_with_own_thread(const std::function<cell_ptr()>& make);
+
+  /// See `io_poller::of`.
+  std::shared_ptr<io_poller> shared_poller();
 
   std::uint32_t worker_count() const noexcept {
     return static_cast<std::uint32_t>(count_.load(std::memory_order_acquire));
@@ -114,6 +120,17 @@ class scheduler final : public scheduler_base {
   std::size_t take_injected(std::array<caf::resumable*, 32>& into);
   std::unordered_map<cell*, cell_ptr> take_backlogs();
   void wake_one() noexcept;
+  void wake_clock() noexcept {
+    if (clock_asleep_.load(std::memory_order_seq_cst)) clock_parker_.wake();
+  }
+  io_poller* poller() const noexcept { return poller_.load(std::memory_order_acquire); }
+  bool do_sockets_need_worker() const noexcept {
+    const io_poller* const sockets = poller();
+    return sockets && sockets->needs_worker();
+  }
+  void on_socket_task(std::size_t waiting);
+  bool are_sockets_attended() const noexcept;
+  void look_after_sockets();
   result<void> add_worker();
   void run_clock();
   void sample_saturation(tick now);
@@ -134,6 +151,9 @@ class scheduler final : public scheduler_base {
   std::atomic<std::size_t> count_{0};
   std::atomic<bool> stopping_{false};
   std::atomic<bool> has_backlogs_{false};
+  std::atomic<io_poller*> poller_{nullptr};
+  std::shared_ptr<io_poller> owned_poller_;  ///< under `grow_guard_`
+  socket_supervision socket_supervision_;  ///< of the clock thread
   std::mutex grow_guard_;
   std::vector<worker*> left_;  ///< workers that were stuck and have left: to be used again
   tick next_spare_at_ = 0;  ///< of the clock thread: the last one could not be started
@@ -144,6 +164,7 @@ class scheduler final : public scheduler_base {
   std::atomic<std::size_t> injected_count_{0};
 
   alignas(64) std::atomic<std::uint64_t> sleepers_{0};
+  std::atomic<std::uint64_t> polling_worker_{0};  ///< the bit of the sleeper in the poller, or 0
   alignas(64) std::atomic<int> searching_{0};
 
   std::mutex backlogs_mutex_;

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/signal_stack_private.hpp>
 
 #include <linux/futex.h>
+#include <sys/eventfd.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -34,8 +35,9 @@ bool parker::wait(const std::chrono::nanoseconds* limit) noexcept {
 }
 
 void parker::wake() noexcept {
-  if (token_.exchange(woken, std::memory_order_release) == asleep)
-    syscall(SYS_futex, &token_, FUTEX_WAKE_PRIVATE, 1, nullptr, nullptr, 0);
+  const std::uint32_t before = token_.exchange(woken, std::memory_order_acq_rel);
+  if (before == asleep) syscall(SYS_futex, &token_, FUTEX_WAKE_PRIVATE, 1, nullptr, nullptr, 0);
+  if (before == elsewhere) ::eventfd_write(interrupter_.load(std::memory_order_relaxed), 1);
 }
 
 result<void> start_thread(std::thread& into, std::function<void()> body) {

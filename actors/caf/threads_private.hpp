@@ -21,10 +21,22 @@ class parker {
   void wake() noexcept;
   /// Whether a wake is pending that no `wait` has consumed.
   bool is_woken() const noexcept { return token_.load(std::memory_order_relaxed) == woken; }
+  /// Calls `sleep`, unless a wake is pending. Meanwhile `wake` writes to the eventfd
+  /// `interrupter`. It consumes no wake.
+  template <class Sleep>
+  void wait_elsewhere(int interrupter, Sleep sleep) {
+    interrupter_.store(interrupter, std::memory_order_relaxed);
+    std::uint32_t expected = none;
+    if (!token_.compare_exchange_strong(expected, elsewhere)) return;
+    sleep();
+    expected = elsewhere;
+    token_.compare_exchange_strong(expected, none);
+  }
 
  private:
-  enum state : std::uint32_t { none, woken, asleep };
+  enum state : std::uint32_t { none, woken, asleep, elsewhere };
   std::atomic<std::uint32_t> token_{none};
+  std::atomic<int> interrupter_{-1};
 };
 
 /// Fails with `limit` if the operating system refuses another thread.

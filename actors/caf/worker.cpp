@@ -69,7 +69,7 @@ void scheduler::worker::exec_later(caf::resumable* job) {
   // This worker usually runs a single job in the ring before another worker could wake up.
   // Otherwise `run` wakes one, or the watchdog does if the current job does not return.
   if (!queue.push(job)) owner_.inject(job);
-  else if (waiting > 0) owner_.wake_one();
+  else if (waiting > 0) ask_for_help();
 }
 
 void scheduler::worker::requeue(caf::resumable* job) {
@@ -119,6 +119,12 @@ void scheduler::worker::on_backlog(cell& receiver) {
   }
 }
 
+inline void scheduler::worker::check_sockets() {
+  io_poller* const sockets = owner_.poller();
+  if (sockets && (since_injected_ >= injection_interval || sockets->needs_worker())) [[unlikely]]
+    share_time_with(*sockets);
+}
+
 inline void scheduler::worker::run_job(caf::resumable* job) {
   for (;;) {
     this_worker.job_owns_itself = false;
@@ -132,6 +138,7 @@ inline void scheduler::worker::run_job(caf::resumable* job) {
     const bool has_round =
         extra_.is_active() &&
         extra_.after_regular_slice(has_work ? job : nullptr, owner_.home_.clock.now());
+    if (has_work && !has_round) check_sockets();
     // With no other work the job continues, and no other worker needs to be woken.
     const bool goes_on = has_work && !has_round && queue.empty() && spawned.empty() &&
                          !owner_.injected_count_.load(std::memory_order_relaxed) &&
@@ -163,7 +170,9 @@ void scheduler::worker::run() {
     if (queue.ring_empty()) {
       passed_over_ = 0;
     } else {
-      if (++passed_over_ > 1 || early_wake_.should_wake()) owner_.wake_one();
+      if (early_wake_.should_wake()) owner_.wake_one();
+      else if (passed_over_ > 0) ask_for_help();
+      ++passed_over_;
       if (passed_over_ == 1 && early_wake_.should_time()) timed_since = steady::now();
     }
     epoch.store(epoch.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
@@ -197,6 +206,7 @@ void scheduler::worker::finish_deferred_work() {
 }
 
 inline caf::resumable* scheduler::worker::next() {
+  check_sockets();
   if (since_injected_ >= injection_interval) {
     since_injected_ = 0;
     if (caf::resumable* job = take_injected()) return job;
@@ -229,41 +239,51 @@ caf::resumable* scheduler::worker::next_behind_slot() {
       continue;
     }
     if (caf::resumable* job = search()) return job;
-    if (caf::resumable* job = sleep()) return job;
+    if (owner_.do_sockets_need_worker()) serve(*owner_.poller(), std::chrono::steady_clock::now());
+    else if (caf::resumable* job = sleep()) return job;
   }
 }
 
 caf::resumable* scheduler::worker::search() {
   owner_.searching_.fetch_add(1, std::memory_order_seq_cst);
   caf::resumable* job = nullptr;
+  bool has_sockets = false;
   for (int round = 0, rounds = search_budget_.rounds(); round < rounds && !job; ++round) {
     job = steal();
     if (!job) job = take_injected();
+    has_sockets = !job && owner_.do_sockets_need_worker();
+    if (has_sockets) break;
     if (job) search_budget_.on_success(round);
     else
       for (int i = 0; i < 16; ++i) spin_pause();
   }
-  if (!job) search_budget_.on_failure();
+  if (!job && !has_sockets) search_budget_.on_failure();
   const bool last = owner_.searching_.fetch_sub(1, std::memory_order_seq_cst) == 1;
   // Threads that added work during the search woke no worker: if work is left, wake the next one.
   if (job && last && (!queue.ring_empty() || owner_.injected_count_.load())) owner_.wake_one();
   return job;
 }
 
-/// Parks until this worker is woken. Returns a job if the final check finds one.
+/// Parks until this worker is woken, or a socket is ready. Returns a job if the final check finds
+/// one.
 caf::resumable* scheduler::worker::sleep() {
   owner_.home_.count_messages(mark);
-  const std::uint64_t bit = std::uint64_t{1} << id_;
-  owner_.sleepers_.fetch_or(bit, std::memory_order_seq_cst);
+  io_poller* const sockets = begin_polling();
+  owner_.sleepers_.fetch_or(bit(), std::memory_order_seq_cst);
   caf::resumable* job = steal();
   if (!job) job = take_injected();
-  if (job || owner_.stopping_.load(std::memory_order_seq_cst)) {
-    // If our bit is already cleared, a wake is pending: consume it.
-    if (!(owner_.sleepers_.fetch_and(~bit, std::memory_order_seq_cst) & bit)) park.wait(nullptr);
-    return job;
+  const bool is_idle =
+      !job && !owner_.stopping_.load(std::memory_order_seq_cst) && !owner_.do_sockets_need_worker();
+  if (is_idle && !sockets) {
+    park.wait(nullptr);
+    return nullptr;
   }
-  park.wait(nullptr);
-  return nullptr;
+  std::size_t tasks = 0;
+  if (is_idle) park.wait_elsewhere(sockets->interrupter(), [&] { tasks = sockets->wait(); });
+  // If our bit is already cleared, a wake is pending: consume it.
+  if (!(owner_.sleepers_.fetch_and(~bit(), std::memory_order_seq_cst) & bit())) park.wait(nullptr);
+  if (sockets) end_polling(*sockets, tasks);
+  return job;
 }
 
 caf::resumable* scheduler::worker::steal() {

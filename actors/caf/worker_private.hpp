@@ -25,6 +25,11 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
     extra_.on_earlier_work(took, ago);
   }
   std::thread& thread() { return thread_; }
+  /// Wakes another worker, unless this one has only just begun a burst from the network.
+  void ask_for_help() {
+    if (!turns_.may_work_alone() || !turns_.works_alone(std::chrono::steady_clock::now()))
+      owner_.wake_one();
+  }
 
   run_queue<caf::resumable> queue;
   spawn_stack<caf::resumable> spawned;
@@ -58,6 +63,14 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   caf::resumable* take_injected();
   void queue_displaced(caf::resumable* job);
   void share(caf::resumable* job);
+  std::uint64_t bit() const noexcept { return std::uint64_t{1} << id_; }
+
+  [[gnu::always_inline]] inline void check_sockets();
+  bool is_poll_due(const io_poller& sockets, socket_turns::time_point now) const noexcept;
+  void share_time_with(io_poller& sockets);
+  void serve(io_poller& sockets, socket_turns::time_point begin);
+  io_poller* begin_polling();
+  void end_polling(const io_poller& sockets, std::size_t tasks);
 
   scheduler& owner_;
   std::size_t id_;
@@ -65,6 +78,7 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   std::thread thread_;
   search_budget search_budget_;
   early_wake early_wake_;
+  socket_turns turns_;
   thread_run_clock clock_;
   extra_slices extra_{*this};
   std::uint32_t unready_backlogs_ = 0;  ///< messages to a backlog whose receiver was in no queue

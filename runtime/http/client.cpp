@@ -1,14 +1,17 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/channel_private.hpp>
+#include <coppice/runtime/base/byte_queue_private.hpp>
 #include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/http/client_session_private.hpp>
 #include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
+#include <coppice/runtime/tcp/socket_transport_private.hpp>
+#include <coppice/runtime/tcp/tls_transport_private.hpp>
+
+#include <poll.h>
 
 #include <boost/asio/connect.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
-#include <boost/beast/core/flat_buffer.hpp>
 #include <boost/beast/http/error.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/string_body.hpp>
@@ -18,14 +21,14 @@ namespace coppice::http {
 namespace asio = boost::asio;
 namespace beast = boost::beast;
 namespace bhttp = boost::beast::http;
-using asio::ip::tcp;
 using boost::system::error_code;
 using clock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
 struct client_session::transport {
-  asio::io_context context{1};
-  const std::shared_ptr<channel> link = std::make_shared<channel>(tcp::socket{context});
+  std::unique_ptr<tcp::transport> link;  ///< null until it is connected
+  int descriptor = -1;
+  const tcp::tls_transport* tls = nullptr;
 };
 
 namespace {
@@ -66,18 +69,32 @@ class exchange {
   error wrong(errc code, const std::string& what) const {
     return error{code, call_.address + ": " + what};
   }
-  std::string words(error_code failed) const {
-    const std::string why = channel_->why();
-    return why.empty() ? failed.message() : why;
+  std::string why_ended() const {
+    if (transport_->tls && !transport_->tls->why().empty()) return transport_->tls->why();
+    return input_ == tcp::transport::status::failed ? transport_->link->failure() : "End of file";
   }
-  /// Runs what was begun. False: the time is over, and it has been cancelled.
-  bool in_time() {
-    context_.restart();
-    context_.run_until(until_);
-    if (context_.stopped()) return true;
-    channel_->close();
-    context_.run();
-    return false;
+  // These return false if the time is over.
+  bool await(short events) const {
+    pollfd watched{transport_->descriptor, events, 0};
+    for (;;) {
+      const auto left = std::chrono::ceil<milliseconds>(until_ - clock::now()).count();
+      if (left <= 0) return false;
+      if (::poll(&watched, 1, static_cast<int>(std::min<std::int64_t>(left, 60'000))) > 0)
+        return true;
+    }
+  }
+  /// A failure shows in the next read.
+  bool write(std::string_view bytes) const {
+    tcp::transport& link = *transport_->link;
+    while (link.write(bytes) == tcp::transport::status::open &&
+           (!bytes.empty() || link.has_unsent()))
+      if (!await(POLLOUT)) return false;
+    return true;
+  }
+  bool receive() {
+    if (!await(POLLIN)) return false;
+    input_ = transport_->link->read(buffer_.back());
+    return true;
   }
   result<void> connect();
   result<void> secure();
@@ -85,9 +102,8 @@ class exchange {
   const call& call_;
   clock::time_point until_;
   std::unique_ptr<transport> transport_;
-  asio::io_context& context_ = transport_->context;
-  channel* const channel_ = transport_->link.get();
-  beast::flat_buffer buffer_{most_header + read_at_once};
+  detail::byte_queue buffer_;
+  tcp::transport::status input_ = tcp::transport::status::open;
   bhttp::response_parser<bhttp::string_body> parser_;
 };
 
@@ -95,16 +111,22 @@ result<void> exchange::connect() {
   const auto at = split_address(call_.address);
   if (!at) return wrong(errc::invalid, "an address is host:port, e.g. 127.0.0.1:8080");
   error_code failed;
-  tcp::resolver resolver{context_};
+  asio::io_context context{1};
+  asio::ip::tcp::resolver resolver{context};
   const auto found = resolver.resolve(at->host, at->port, failed);
   if (failed) return wrong(errc::invalid, "the host is unknown: " + failed.message());
-  asio::async_connect(channel_->socket(), found,
-                      [&](error_code e, const tcp::endpoint&) { failed = e; });
-  if (!in_time()) return wrong(errc::timeout, "timed out while connecting");
+  asio::ip::tcp::socket socket{context};
+  asio::async_connect(socket, found,
+                      [&](error_code e, const asio::ip::tcp::endpoint&) { failed = e; });
+  context.run_until(until_);
+  if (!context.stopped()) return wrong(errc::timeout, "timed out while connecting");
   if (failed == asio::error::connection_refused)
     return wrong(errc::disconnected, "connection refused");
+  if (!failed) socket.non_blocking(true, failed);
   if (failed) return wrong(errc::disconnected, "no connection: " + failed.message());
-  channel_->socket().set_option(tcp::no_delay{true}, failed);
+  transport_->descriptor = socket.release();
+  transport_->link = std::make_unique<tcp::socket_transport>(unique_fd{transport_->descriptor},
+                                                             call_.address, nullptr, read_at_once);
   return {};
 }
 
@@ -115,17 +137,24 @@ result<void> exchange::secure() {
   std::vector<std::string> remarks;  // are the operator's affair
   auto context = wire::tls_context::load(files, remarks);
   if (!context) return wrong(errc::invalid, to_string(context.error().why()));
-  error_code failed;
-  channel_->secure(std::move(*context), true, call_.node, [&](error_code e) { failed = e; });
-  if (!in_time()) return wrong(errc::timeout, "the TLS handshake timed out");
-  if (failed) return wrong(errc::disconnected, "no connection: " + words(failed));
-  return {};
+  auto secured = std::make_unique<tcp::tls_transport>(
+      std::move(transport_->link), std::move(*context),
+      tcp::tls_transport::role{.is_outgoing = true, .expected_peer = call_.node});
+  transport_->tls = secured.get();
+  transport_->link = std::move(secured);
+  while (write({})) {
+    if (transport_->link->is_established()) return {};
+    if (input_ != tcp::transport::status::open)
+      return wrong(errc::disconnected, "no connection: " + why_ended());
+    if (!receive()) break;
+  }
+  return wrong(errc::timeout, "the TLS handshake timed out");
 }
 
 result<void> exchange::send(std::string_view method, std::string_view body, bool keeps_open) {
   if (breaks_line(call_.address + call_.path + call_.token.value_or("")))
     return wrong(errc::invalid, "the address, path or token contains a line break or a zero byte");
-  if (!channel_->socket().is_open()) {
+  if (!transport_->link) {
     if (auto there = connect(); !there) return there;
     if (call_.tls)
       if (auto safe = secure(); !safe) return safe;
@@ -141,8 +170,7 @@ result<void> exchange::send(std::string_view method, std::string_view body, bool
         "Content-Type: application/json\r\nContent-Length: " + std::to_string(body.size()) + "\r\n";
   text += "\r\n";
   text += body;
-  channel_->write({asio::buffer(text), {}}, [](error_code, std::size_t) {});
-  if (!in_time()) return wrong(errc::timeout, "the request could not be sent in time");
+  if (!write(text)) return wrong(errc::timeout, "the request could not be sent in time");
   // A server that refuses need not read everything: its answer is there all the same.
   return {};
 }
@@ -151,7 +179,8 @@ result<bool> exchange::read() {
   for (;;) {
     if (buffer_.size() > 0 && !parser_.is_done()) {
       error_code failed;
-      const std::size_t used = parser_.put(buffer_.data(), failed);
+      const std::size_t used =
+          parser_.put(asio::buffer(buffer_.view().data(), buffer_.size()), failed);
       buffer_.consume(used);
       if (failed == bhttp::error::body_limit) return wrong(errc::limit, "the answer is too large");
       if (failed && failed != bhttp::error::need_more)
@@ -160,19 +189,20 @@ result<bool> exchange::read() {
     }
     if (parser_.is_done()) return false;
 
+    if (buffer_.size() > most_header)
+      return wrong(errc::disconnected, "the response is not valid HTTP: a line is too long");
+    if (input_ == tcp::transport::status::open) {
+      // TLS may have to answer a change of keys.
+      if (!write({}) || !receive()) return wrong(errc::timeout, "no answer in time");
+      continue;
+    }
     error_code failed;
-    std::size_t got = 0;
-    channel_->read(buffer_.prepare(read_at_once), [&](error_code e, std::size_t n) {
-      failed = e;
-      got = n;
-    });
-    if (!in_time()) return wrong(errc::timeout, "no answer in time");
-    buffer_.commit(got);
-    if (failed == asio::error::eof && parser_.got_some()) {
+    if (input_ == tcp::transport::status::ended && parser_.got_some()) {
       parser_.put_eof(failed);
       if (!failed) return false;
     }
-    if (failed) return wrong(errc::disconnected, "the connection was lost: " + words(failed));
+    return wrong(errc::disconnected,
+                 "the connection was lost: " + (failed ? failed.message() : why_ended()));
   }
 }
 

@@ -32,7 +32,7 @@ class connection_buffers final : public detail::buffer_holder,
   void set(part which, std::size_t bytes);
   /// Call it after a part has grown, and without the lock of any stream.
   void enforce() const { account_.enforce(); }
-  /// A release empties this stream at once, because its producer can outrun the server's thread.
+  /// A release empties this stream at once, because its producer can outrun the connection.
   void attach(std::weak_ptr<stream> records);
 
   void release_buffers() override;

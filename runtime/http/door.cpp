@@ -13,7 +13,9 @@
 #include <coppice/runtime/http/http_spans_private.hpp>
 #include <coppice/runtime/http/origin_registry_private.hpp>
 #include <coppice/runtime/http/server_clock_private.hpp>
+#include <coppice/runtime/http/server_private.hpp>
 #include <coppice/runtime/http/slot_queue_private.hpp>
+#include <coppice/runtime/tcp/socket_registry_private.hpp>
 #include <coppice/runtime/wire/credential_watch_private.hpp>
 #include <coppice/runtime/wire/tls_expiry_private.hpp>
 
@@ -84,10 +86,11 @@ auto release_reporter(const door& listener, detail::cell& here) {
       "Connections that were reset because their buffers did not fit the node's memory limit.",
       {{"door", here.path()}});
   return [&listener, &closes,
-          quiet_until = server_clock::time_point{}](const std::string& peer) mutable {
+          quiet_until =
+              std::make_shared<std::atomic<server_clock::time_point>>()](const std::string& peer) {
     closes.add(1);
-    if (server_clock::now() < quiet_until) return;
-    quiet_until = server_clock::now() + std::chrono::seconds{10};
+    if (server_clock::now() < quiet_until->load()) return;
+    quiet_until->store(server_clock::now() + std::chrono::seconds{10});
     log(listener, log_level::warning,
         "resets the connections with the largest buffers to stay within the node's memory limit; "
         "look for stalled clients, or raise the limit",
@@ -178,10 +181,11 @@ door::door(const door_options& options, ref<request> to)
     incoming->arrived.clear();
   };
   server_options settings = for_anyone(options_);
-  settings.on_response = [count = door_metrics{cell_->home().metrics, cell_->path()},
+  settings.on_response = [count =
+                              std::make_shared<door_metrics>(cell_->home().metrics, cell_->path()),
                           answers = answer_recorder{*cell_, detail::failure_type::response}](
-                             unsigned status, std::chrono::steady_clock::duration took) mutable {
-    count(status, took);
+                             unsigned status, std::chrono::steady_clock::duration took) {
+    (*count)(status, took);
     answers.add(status);
   };
   settings.on_full = [incoming = request_inbox_, here = detail::cell_ptr{cell_}] {
@@ -198,7 +202,11 @@ door::door(const door_options& options, ref<request> to)
     wire::set_expiry(to, {{"certificate", "listener"}, {"door", path}}, at);
   };
   server_ = std::make_unique<server>(std::move(settings), server::later_handler{take});
-  server_->limit_buffers(detail::buffer_budget::of(cell_->home()), release_reporter(*this, *cell_));
+  server::implementation& hosted = *server_->impl_;
+  if (!cell_->home().has_virtual_time())
+    hosted.network = detail::socket_registry::thread_of(cell_->home());
+  hosted.budget = detail::buffer_budget::of(cell_->home());
+  hosted.on_released = release_reporter(*this, *cell_);
   server_->start().value();
   wire::watch_credentials(*cell_, {{}, options_.tls_certificate, options_.tls_key});
   log(*this, "listens", {{"address", server_->address()}});

@@ -76,7 +76,7 @@ struct look_at_door {
   using reply = door_state;
 };
 
-/// Sent by the I/O thread when requests have arrived.
+/// Sent by a connection when requests have arrived.
 struct door_bell {};
 
 class door : public actor<look_at_door, door_bell> {

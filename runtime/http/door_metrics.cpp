@@ -51,12 +51,12 @@ void door_metrics::operator()(unsigned status, std::chrono::steady_clock::durati
 
 detail::metric_series& door_metrics::responses(unsigned status) {
   status = std::min(status, highest_status);  // RFC 9110, 15: clients treat higher ones as 5xx
-  detail::metric_series*& known = responses_[status];
-  if (!known)
+  std::atomic<detail::metric_series*>& known = responses_[status];
+  if (!known.load())
     known = &registry_.own(detail::metric_kind::counter, "coppice_http_responses_total",
                            "Responses that an HTTP listener has sent, by status code.",
                            {{"door", door_}, {"code", code_label(status)}});
-  return *known;
+  return *known.load();
 }
 
 }  // namespace coppice::http

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/metric_registry.hpp>
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <string>
 
@@ -12,8 +13,7 @@ namespace coppice::http {
 /// A series of `coppice_http_frames_total`.
 detail::metric_series& answered_frames(detail::metric_registry& registry, const char* outcome);
 
-/// Records a listener's latency and response counts. Each series is looked up once. Not
-/// thread-safe: only the server's I/O thread calls it.
+/// Records a listener's latency and response counts. Each series is looked up once. Thread-safe.
 class door_metrics {
  public:
   door_metrics(detail::metric_registry& registry, std::string door_path);
@@ -30,7 +30,7 @@ class door_metrics {
   std::string door_;
   detail::metric_series& seconds_;
   detail::metric_series& abandoned_;
-  std::array<detail::metric_series*, highest_status + 1> responses_{};  ///< by status
+  std::array<std::atomic<detail::metric_series*>, highest_status + 1> responses_{};  ///< by status
 };
 
 }  // namespace coppice::http

@@ -16,10 +16,6 @@
 #include <utility>
 #include <vector>
 
-namespace coppice::detail {
-class buffer_budget;
-}
-
 /// HTTP `request` and `response`, the types that actors, routes and the HTTP clients exchange, and
 /// the HTTP/1.1 `server` behind both a service's listener and a node's health, metrics and
 /// management API. All of the server's resources are bounded. By default, without a token or
@@ -72,7 +68,7 @@ struct response {
   /// What follows the body, without an end: see `stream`. The body should be a whole record then.
   std::shared_ptr<stream> records{};
   /// Called once, on the server's thread, when the response has been handed to the operating
-  /// system, or the connection has been lost before.
+  /// system, or the connection has been lost before. A listener starts a thread for these calls.
   std::function<void()> afterwards{};
 };
 
@@ -176,8 +172,6 @@ class way_back {
  private:
   friend class connection;
   friend class server;
-  struct office;
-  std::shared_ptr<office> office_;
   std::weak_ptr<connection> to_;
   std::uint64_t number_ = 0;  ///< of the request, on its connection
 };
@@ -214,11 +208,6 @@ class server {
   friend class connection;
   friend class door;
   struct implementation;
-
-  /// Counts the connections' buffers in `budget`. Call it before `start`. `on_released` gets the
-  /// address of each client that the budget has disconnected, on the server's thread.
-  void limit_buffers(std::shared_ptr<detail::buffer_budget> budget,
-                     std::function<void(const std::string&)> on_released);
 
   std::unique_ptr<implementation> impl_;
 };

@@ -6,37 +6,38 @@
 #include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
-#include <netinet/tcp.h>
-#include <signal.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
+#include <exception>
 #include <vector>
 
+#include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/post.hpp>
-#include <tuple>
 
 namespace coppice::http {
 
 namespace asio = boost::asio;
-using asio::ip::tcp;
 using boost::system::error_code;
 
 namespace {
 
 constexpr std::size_t max_surplus_connections = 64;
-/// Without this limit, the kernel takes up to 4 MiB for a client that does not read. That memory
-/// counts towards a cgroup's limit, but the server cannot see who holds it.
-constexpr int kernel_unsent_bytes = 128 * 1024;
 
-}  // namespace
-
-std::string as_text(const tcp::endpoint& at) {
+/// `address:port`, as in a URL.
+std::string as_text(const asio::ip::tcp::endpoint& at) {
   const std::string host = at.address().to_string();
   return (at.address().is_v6() ? '[' + host + ']' : host) + ':' + std::to_string(at.port());
 }
+
+std::unique_ptr<asio::thread_pool> start_handling_thread() {
+  std::unique_ptr<asio::thread_pool> started;
+  tcp::without_signals([&] { started = std::make_unique<asio::thread_pool>(1); });
+  return started;
+}
+
+}  // namespace
 
 response refusal(unsigned status, std::string_view error, std::string_view hint) {
   return {.status = status, .body = error_body(error, hint)};
@@ -58,7 +59,7 @@ response server::implementation::answer(const request& asked) const {
   }
 }
 
-result<tcp::endpoint> server::implementation::where_to_listen() {
+result<std::string> server::implementation::where_to_listen() {
   const auto refuse_it = [this](const std::string& why) {
     return error{errc::invalid, "HTTP cannot listen on '" + options.address + "': " + why};
   };
@@ -72,16 +73,16 @@ result<tcp::endpoint> server::implementation::where_to_listen() {
     return refuse_it(
         "`tls_certificate` authenticates no client; use it with `for_anyone`, or use only `tls`");
   error_code failed;
-  tcp::resolver resolver{context};
-  const auto found = resolver.resolve(at->host, at->port, tcp::resolver::passive, failed);
+  asio::ip::tcp::resolver resolver{network->io()};
+  const auto found = resolver.resolve(at->host, at->port, asio::ip::tcp::resolver::passive, failed);
   if (failed || found.empty()) return refuse_it("its host is unknown: " + failed.message());
-  const tcp::endpoint endpoint = *found.begin();
+  const asio::ip::tcp::endpoint endpoint = *found.begin();
   loopback = endpoint.address().is_loopback();
   if (!loopback && !options.token && !options.tls && !options.for_anyone)
     return refuse_it(
         "any client that reaches this address could stop the node; give it a token or "
         "certificates, or listen on 127.0.0.1");
-  return endpoint;
+  return as_text(endpoint);
 }
 
 std::shared_ptr<const wire::tls_context> server::implementation::tls_now() {
@@ -101,22 +102,14 @@ bool server::implementation::accepts_token(std::string_view authorization) {
 }
 
 bool server::implementation::may_accept() {
-  is_accept_paused = !make_room_to_refuse();
+  is_accept_paused = !make_room_to_refuse() || queued_follow_ups > options.limits.connections;
   if (is_accept_paused) keep_time();
   return !is_accept_paused;
 }
 
-void server::implementation::admit(int descriptor) {
-  error_code ignored;
-  tcp::socket socket{context};
-  socket.assign(protocol, descriptor, ignored);
-  if (!socket.is_open()) return void(::close(descriptor));
+void server::implementation::admit(unique_fd socket, std::string peer) {
   counted.connections.fetch_add(1, std::memory_order_relaxed);
-  socket.set_option(tcp::no_delay{true}, ignored);
-  ::setsockopt(descriptor, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kernel_unsent_bytes,
-               sizeof kernel_unsent_bytes);
-  const bool is_surplus =
-      open.size() - surplus.size() >= options.limits.connections && !make_room();
+  const bool is_surplus = admitted >= options.limits.connections && !make_room();
   if (is_surplus) {
     counted.refused.fetch_add(1, std::memory_order_relaxed);
     if (options.on_response && !options.tls) options.on_response(503, {});
@@ -127,71 +120,93 @@ void server::implementation::admit(int descriptor) {
     std::string all;
     append_head(all, busy, {}, std::time(nullptr));
     all += busy.body;
-    socket.non_blocking(true, ignored);
-    if (!tls) socket.write_some(asio::buffer(all), ignored);
-    socket.shutdown(tcp::socket::shutdown_send, ignored);
+    if (!tls) ::send(socket.get(), all.data(), all.size(), MSG_NOSIGNAL);
+    ::shutdown(socket.get(), SHUT_WR);
     return;
   }
-  const auto client = std::make_shared<connection>(*this, std::move(socket), is_surplus);
-  if (is_surplus) surplus.insert(client.get());
+  const auto client =
+      std::make_shared<connection>(*this, std::move(socket), std::move(peer), is_surplus);
+  if (is_surplus) surplus.push_back(client);
   client->begin();
   keep_time();
 }
 
 /// False: new clients must wait in the kernel's backlog until a surplus connection is answered.
 bool server::implementation::make_room_to_refuse() {
-  if (surplus.size() < max_surplus_connections) return true;
-  const auto answered = std::ranges::find_if(surplus, &connection::is_draining);
-  if (answered == surplus.end()) return false;
-  (*answered)->shared_from_this()->close();
-  return true;
+  std::erase_if(surplus, [](const std::weak_ptr<connection>& x) { return x.expired(); });
+  return surplus.size() < max_surplus_connections ||
+         std::ranges::any_of(surplus, [](const std::weak_ptr<connection>& x) {
+           const auto client = x.lock();
+           return client && client->close_if_draining();
+         });
 }
 
 /// A client that waits for nothing loses its place: a client that keeps connections open, or opens
 /// them to block others, must not keep the monitoring out.
 bool server::implementation::make_room() {
-  // A connection that has just been opened is idle too, but its request is about to arrive.
   const auto recently = server_clock::now() - std::chrono::seconds{1};
-  const auto rank = [recently](const connection& c) {
-    return std::tuple{!c.waiting() || c.since() > recently, c.since()};
-  };
-  std::shared_ptr<connection> oldest;
-  for (const auto& client : open.all())
-    if (client->is_replaceable(recently) && (!oldest || rank(*client) < rank(*oldest)))
+  // A worker may read a request on the chosen connection before it is closed.
+  for (int attempts = 8; attempts > 0; --attempts) {
+    std::shared_ptr<connection> oldest;
+    connection::rank lowest{};
+    for (const auto& client : open.all()) {
+      const auto rank = client->replacement_rank(recently);
+      if (!rank || (oldest && *rank >= lowest)) continue;
       oldest = client;
-  if (oldest) oldest->close();
-  return oldest != nullptr;
+      lowest = *rank;
+    }
+    if (admitted < options.limits.connections) return true;
+    if (!oldest) return false;
+    if (oldest->close_if_replaceable(recently)) return true;
+  }
+  return false;
 }
 
 /// Ticks while there is a connection, and no longer.
 void server::implementation::keep_time() {
   if (keeping_time || stopping) return;
   keeping_time = true;
-  timer.expires_after(server_clock::tick);
-  timer.async_wait([this](error_code) {
+  timer->expires_after(server_clock::tick);
+  timer->async_wait([this](error_code) {
     keeping_time = false;
     if (stopping) return;
     const auto now = server_clock::now();
-    for (const auto& client : open.due(now)) {
-      client->on_tick(now);
-      client->plan_tick();
-    }
+    for (const auto& client : open.due(now)) client->on_tick(now);
     if (now >= next_credential_check && (tls || options.read_token)) {
       next_credential_check = now + wire::credential_check_interval;
       const auto current = tls ? tls_now() : nullptr;
-      if (options.tls || options.read_token)
+      if (options.tls || options.read_token)  // other clients have no credentials
         for (const auto& client : open.all()) client->check_credentials(current);
     }
-    if (std::exchange(is_accept_paused, false)) acceptor.run();
+    if (std::exchange(is_accept_paused, false)) acceptor->run();
     if (open.size() > 0) keep_time();
   });
 }
 
 void server::implementation::close_all() {
   stopping = true;
-  acceptor.close();
-  timer.cancel();
-  for (const auto& client : open.all()) client->close();
+  acceptor->close();
+  timer->cancel();
+  for (const auto& client : open.all()) client->stop();
+}
+
+/// A listener's network thread serves other listeners too, so a slow call must not run there.
+void server::implementation::follow_up(std::function<void()> call) {
+  if (owns_network) return call();
+  ++queued_follow_ups;
+  const auto task = [this, call = std::move(call)] {
+    call();
+    --queued_follow_ups;
+  };
+  const std::lock_guard lock{handling_mutex};
+  try {
+    // While calls wait on the network thread, a second thread would overlap with them.
+    if (!handling && queued_follow_ups == 1) handling = start_handling_thread();
+  } catch (const std::exception& e) {
+    tell(std::string{"no thread for `afterwards` could be started: "} + e.what());
+  }
+  if (handling) asio::post(*handling, task);
+  else asio::post(network->io(), task);
 }
 
 server::server(server_options options, handler handle)
@@ -204,15 +219,15 @@ server::server(server_options options, later_handler handle)
 
 server::~server() { stop(); }
 
-void server::limit_buffers(std::shared_ptr<detail::buffer_budget> budget,
-                           std::function<void(const std::string&)> on_released) {
-  impl_->budget = std::move(budget);
-  impl_->on_released = std::move(on_released);
-}
-
 result<void> server::start() {
   implementation& me = *impl_;
   if (!me.bound.empty()) return error{errc::invalid, "an HTTP server can be started only once"};
+  try {
+    me.owns_network = me.owns_network || !me.network;
+    if (!me.network) me.network = std::make_shared<tcp::network_thread>(nullptr);
+  } catch (const bad_result& refused) {
+    return refused.error();
+  }
   const auto where = me.where_to_listen();
   if (!where) return where.error();
   if (me.tls) {
@@ -222,22 +237,21 @@ result<void> server::start() {
     for (const std::string& one : reports) me.tell(one);
     me.tls_now();  // reports the expiry
   }
-  if (const auto opened = me.acceptor.open(as_text(*where)); !opened)
+  me.acceptor.emplace(
+      me.network->io(),
+      wire::listener::events{
+          [&me](int socket, std::string peer) { me.admit(unique_fd{socket}, std::move(peer)); },
+          [&me](const std::string& what) { me.tell(what); }, [&me] { return me.may_accept(); }});
+  if (const auto opened = me.acceptor->open(*where); !opened)
     return error{errc::failed,
                  "HTTP cannot listen on '" + me.options.address + "': the address is not free",
                  {},
                  opened.error().why()};
-  me.protocol = where->protocol();
-  me.bound = me.acceptor.address();
-  me.office->context = &me.context;
-  me.acceptor.run();
-  // Signals are for the thread that waits for them.
-  sigset_t all, before;
-  sigfillset(&all);
-  pthread_sigmask(SIG_BLOCK, &all, &before);
-  me.handling = std::make_unique<boost::asio::thread_pool>(1);
-  me.thread = std::thread{[&me] { me.context.run(); }};
-  pthread_sigmask(SIG_SETMASK, &before, nullptr);
+  me.bound = me.acceptor->address();
+  me.timer.emplace(me.network->io());
+  if (me.handle) me.handling = start_handling_thread();
+  me.is_running = true;
+  asio::post(me.network->io(), [&me] { me.acceptor->run(); });
   return {};
 }
 
@@ -246,11 +260,10 @@ std::string server::address() const { return impl_->bound; }
 void server::refuse_more() {
   implementation& me = *impl_;
   me.ending = true;
-  asio::post(me.context, [&me] {
-    me.acceptor.close();
-    for (const auto& client : me.open.all())
-      if (client->waiting()) client->close();
-      else client->end_stream();
+  if (!me.is_running) return;
+  asio::post(me.network->io(), [&me] {
+    me.acceptor->close();
+    for (const auto& client : me.open.all()) client->refuse_more();
   });
 }
 
@@ -258,20 +271,18 @@ bool server::all_answered() const noexcept { return impl_->at_work == 0; }
 
 void server::stop() {
   implementation& me = *impl_;
-  if (!me.thread.joinable()) return;
-  detail::require(me.thread.get_id() != std::this_thread::get_id() &&
-                      !me.handling->get_executor().running_in_this_thread(),
+  if (!me.is_running) return;
+  detail::require(!me.network->is_current() &&
+                      !(me.handle && me.handling->get_executor().running_in_this_thread()),
                   "an HTTP server cannot be stopped by its own handler");
   // First, so that the answer to the caller that has stopped this node is sent before all is
   // closed.
   me.ending = true;
-  me.handling->join();
-  {
-    std::lock_guard lock{me.office->guard};
-    me.office->context = nullptr;
-  }
-  asio::post(me.context, [&me] { me.close_all(); });
-  me.thread.join();
+  if (me.handle) me.handling->join();
+  me.network->call([&me] { me.close_all(); });
+  if (!me.handle && me.handling) me.handling->join();
+  if (me.owns_network) me.network->stop();
+  me.is_running = false;
 }
 
 server_counts server::counts() const {

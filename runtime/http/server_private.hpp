@@ -2,22 +2,22 @@
 #pragma once
 
 #include <coppice/runtime/base/alarm_table_private.hpp>
-#include <coppice/runtime/http/channel_private.hpp>
+#include <coppice/runtime/base/buffer_budget_private.hpp>
+#include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/http/http.hpp>
+#include <coppice/runtime/tcp/network_thread_private.hpp>
 #include <coppice/runtime/wire/listener_private.hpp>
+#include <coppice/runtime/wire/tls_context_private.hpp>
 
 #include <atomic>
 #include <cstdint>
 #include <memory>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
-#include <thread>
 #include <utility>
+#include <vector>
 
-#include <boost/asio/io_context.hpp>
-#include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <chrono>
@@ -28,23 +28,13 @@ namespace coppice::http {
 class connection;
 using connection_table = detail::alarm_table<connection, std::chrono::steady_clock::time_point>;
 
-/// Receives responses from other threads. It is closed when the server stops.
-struct way_back::office {
-  std::mutex guard;
-  boost::asio::io_context* context = nullptr;
-};
-
-/// `address:port`, as in a URL.
-std::string as_text(const boost::asio::ip::tcp::endpoint& at);
-
 /// The response to a client above `limits::connections`.
 response too_many_connections();
 
-/// State shared by a server and its connections. Only atomic and constant members may be used
-/// outside the I/O thread.
+/// State shared by a server and its connections. The network thread accepts and keeps time. A
+/// listener shares it with its actor system, whose workers also serve the connections, so a
+/// listener's callbacks must be thread-safe. Any other server has its own, which does everything.
 struct server::implementation {
-  using tcp = boost::asio::ip::tcp;
-
   struct counts_now {
     std::atomic<std::uint64_t> connections{0}, requests{0}, refused{0}, timeouts{0};
   };
@@ -63,14 +53,16 @@ struct server::implementation {
     }
   }
 
-  result<tcp::endpoint> where_to_listen();
+  result<std::string> where_to_listen();
   response answer(const request& asked) const;
   bool may_accept();
-  void admit(int descriptor);
+  void admit(unique_fd socket, std::string peer);
   bool make_room();
   bool make_room_to_refuse();
   void keep_time();
   void close_all();
+  /// Calls a response's `afterwards`. The calls never overlap, and none runs on a worker.
+  void follow_up(std::function<void()> call);
   void tell(const std::string& what) const {
     if (options.report) options.report(what);
   }
@@ -80,32 +72,39 @@ struct server::implementation {
   const server_options options;
   const handler handle;
   later_handler handle_later;  ///< if set, used instead of `handle`
-  const std::shared_ptr<way_back::office> office = std::make_shared<way_back::office>();
+  // A listener sets these before `start`.
+  std::shared_ptr<tcp::network_thread> network;  ///< null: `start` starts one
   std::shared_ptr<detail::buffer_budget> budget;  ///< null: buffers are not counted
+  /// Gets the address of each client that the budget has disconnected.
   std::function<void(const std::string&)> on_released;
+
+  bool owns_network = false;
+  std::atomic<bool> is_running{false};
   wire::socket_options files;
-  std::optional<wire::tls_files> tls;
   bool loopback = true;
   std::string bound;
-  boost::asio::io_context context{1};
-  tcp protocol = tcp::v4();
-  wire::listener acceptor{
-      context,
-      {[this](int descriptor, const std::string&) { admit(descriptor); },
-       [this](const std::string& what) { tell(what); }, [this] { return may_accept(); }}};
-  boost::asio::steady_timer timer{context};
+
+  // Only for the network thread.
+  std::optional<wire::tls_files> tls;
+  std::optional<wire::listener> acceptor;
+  std::optional<boost::asio::steady_timer> timer;
   bool keeping_time = false;
   bool is_accept_paused = false;  ///< until the next tick
   bool stopping = false;
   bool is_token_unreadable = false;
   std::chrono::steady_clock::time_point next_credential_check{};
+  std::vector<std::weak_ptr<connection>> surplus;  ///< above the limit, and will be refused
+
+  // For any thread.
   connection_table open;
-  std::set<connection*> surplus;  ///< those of `open` that are above the limit, and will be refused
+  std::atomic<std::size_t> admitted{0};  ///< those of `open` that are not surplus
   counts_now counted;
-  std::thread thread;
-  std::unique_ptr<boost::asio::thread_pool> handling;  ///< one thread, which runs the handler
   std::atomic<bool> ending{false};  ///< queued requests are rejected
   std::atomic<int> at_work{0};  ///< connections with a request that is answered later
+  std::atomic<std::size_t> queued_follow_ups{0};
+  std::mutex handling_mutex;  ///< for starting that thread
+  /// One thread, which runs `handle`, or a listener's `follow_up` calls.
+  std::unique_ptr<boost::asio::thread_pool> handling;
 };
 
 }  // namespace coppice::http

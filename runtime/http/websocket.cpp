@@ -2,10 +2,10 @@
 #include <coppice/runtime/http/websocket_private.hpp>
 
 #include <coppice/actors/detail/metric_registry.hpp>
-#include <coppice/runtime/http/channel_stream_private.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>
 #include <coppice/runtime/http/connection_buffers_private.hpp>
 #include <coppice/runtime/http/server_clock_private.hpp>
+#include <coppice/runtime/http/websocket_io_private.hpp>
 #include <coppice/runtime/http/websocket_state_private.hpp>
 
 #include <boost/beast/core/flat_buffer.hpp>
@@ -14,22 +14,19 @@
 namespace coppice::http {
 
 /// Reports events to a `websocket_state`, and executes its actions with Beast.
-class beast_session final : public websocket_session,
-                            public std::enable_shared_from_this<beast_session> {
+class beast_session final : public websocket_session {
  public:
   using clock = server_clock;
   using failure = boost::system::error_code;
   using action = websocket_state::action;
 
-  beast_session(std::shared_ptr<channel> over, std::shared_ptr<stream> lines,
-                std::shared_ptr<connection_buffers> buffers, const limits& bounds,
-                std::function<void()> on_end)
-      : channel_(std::move(over)),
-        lines_(std::move(lines)),
-        buffers_(std::move(buffers)),
-        on_end_(std::move(on_end)),
+  beast_session(const parts& of, const limits& bounds)
+      : client_(of.socket),
+        lines_(of.lines),
+        buffers_(of.buffers),
         state_({.write = bounds.write_deadline, .ping_interval = link_.ping_interval},
-               clock::now()) {
+               clock::now()),
+        socket_(of.socket, of.context) {
     socket_.auto_fragment(false);
     socket_.read_message_max(
         std::max<std::size_t>(std::min(bounds.body_bytes, link_.frame_bytes), 1));
@@ -48,41 +45,49 @@ class beast_session final : public websocket_session,
     head.each_field([&](std::string_view name, std::string_view value) {
       upgrade.insert(text(name), text(value));
     });
-    socket_.async_accept(
-        upgrade, [me = shared_from_this()](failure failed) { me->on_written(failed, true); });
+    socket_.async_accept(upgrade, [this](failure failed) { on_written(failed, true); });
+  }
+
+  bool step() override {
+    if (is_draining()) return discard_input();
+    if (socket_.next_layer().take_activity()) state_.on_heard(clock::now());
+    return socket_.next_layer().step();
   }
 
   void flush() override {
     if (!state_.can_write()) return;
     if (unwritten_.empty()) {
-      detail::client_link::take(*lines_).swap(batch_);  // an assignment would keep its memory
+      detail::client_link::take(lines_).swap(batch_);  // an assignment would keep its memory
       unwritten_ = batch_;
       count_buffers();
     }
     websocket_state::output lines;
     lines.has_line = !unwritten_.empty();
     lines.is_released = link_.is_released;  // read first, because an answer may precede it
-    lines.is_at_end = !lines.has_line && detail::client_link::is_at_end(*lines_);
+    lines.is_at_end = !lines.has_line && detail::client_link::is_at_end(lines_);
     execute(state_.on_output(lines, clock::now()));
   }
 
   void leave() override { execute(state_.on_stop(clock::now())); }
 
   void on_tick(clock::time_point now) override {
-    if (socket_.next_layer().take_activity()) state_.on_heard(clock::now());
     websocket_state::transport seen;
-    if (state_.needs_client_left()) seen.has_client_left = has_client_left();
-    if (state_.needs_acknowledged_bytes()) seen.acknowledged_bytes = channel_->acknowledged_bytes();
+    if (state_.needs_client_left())
+      seen.has_client_left =
+          client_.plain().has_peer_closed() && !client_.plain().has_unread_input();
+    if (state_.needs_acknowledged_bytes())
+      seen.acknowledged_bytes = client_.plain().acknowledged_bytes();
     if (state_.needs_unacknowledged_bytes())
-      seen.unacknowledged_bytes = channel_->unacknowledged_bytes();
+      seen.unacknowledged_bytes = client_.plain().unacknowledged_bytes();
     execute(state_.on_tick(seen, now));
   }
 
   clock::time_point next_tick() const override { return state_.next_tick(); }
+  bool wants_input() const override { return is_draining() || socket_.next_layer().is_reading(); }
+  bool has_ended() const override { return state_.current() == websocket_state::phase::ended; }
 
  private:
   void execute(action what) {
-    on_change();
     switch (what) {
       case action::wait: return;
       case action::flush: return flush();
@@ -91,27 +96,26 @@ class beast_session final : public websocket_session,
       case action::reject:
         link_.close_code = boost::beast::websocket::close_code::unknown_data;
         return flush();
-      case action::end_events: lines_->end(); return flush();
+      case action::end_events: lines_.end(); return flush();
       case action::write: return write();
       case action::ping: return ping();
       case action::close: return close();
-      case action::drain: return drain();
-      case action::end: return on_end_();
-      case action::time_out: link_.timeouts->add(1); return on_end_();
+      case action::drain: return client_.finish();
+      case action::end: return;
+      case action::time_out: return link_.timeouts->add(1);
     }
   }
 
   void count_buffers() {
-    buffers_->set(connection_buffers::part::frames, frame_.size() + batch_.capacity());
-    buffers_->enforce();
+    buffers_.set(connection_buffers::part::frames, frame_.size() + batch_.capacity());
+    buffers_.enforce();
   }
 
   /// Reads in parts, so that an unfinished message is counted.
   void read() {
     constexpr std::size_t any_size = 0;
-    socket_.async_read_some(
-        frame_, any_size,
-        [me = shared_from_this()](failure failed, std::size_t) { me->on_read(failed); });
+    socket_.async_read_some(frame_, any_size,
+                            [this](failure failed, std::size_t) { on_read(failed); });
   }
 
   void on_read(failure failed) {
@@ -132,8 +136,8 @@ class beast_session final : public websocket_session,
     const std::string_view line = unwritten_.substr(0, unwritten_.find('\n'));
     unwritten_.remove_prefix(line.size() + 1);
     socket_.async_write(boost::asio::buffer(line),
-                        [me = shared_from_this(), is_answer = detail::client_link::is_answer(line)](
-                            failure failed, std::size_t) { me->on_written(failed, is_answer); });
+                        [this, is_answer = detail::client_link::is_answer(line)](
+                            failure failed, std::size_t) { on_written(failed, is_answer); });
   }
 
   void on_written(failure failed, bool is_answer) {
@@ -142,60 +146,43 @@ class beast_session final : public websocket_session,
   }
 
   void ping() {
-    socket_.async_ping({}, [me = shared_from_this()](failure) {
+    socket_.async_ping({}, [this](failure) {
       // In this order, an acknowledgement between the two calls cannot make the sum too small.
-      const std::uint64_t unacknowledged = me->channel_->unacknowledged_bytes();
-      me->state_.on_ping_written(unacknowledged + me->channel_->acknowledged_bytes());
+      const std::uint64_t unacknowledged = client_.plain().unacknowledged_bytes();
+      state_.on_ping_written(unacknowledged + client_.plain().acknowledged_bytes());
     });
   }
 
   void close() {
-    socket_.async_close({link_.close_code.load()}, [me = shared_from_this()](failure) {
-      me->execute(me->state_.on_close_completed(clock::now()));
-    });
+    socket_.async_close({link_.close_code.load()},
+                        [this](failure) { execute(state_.on_close_completed(clock::now())); });
   }
 
-  void drain() {
-    channel_->finish();
-    discarded_.resize(std::size_t{4} * 1024);
-    discard_input();
-  }
-
-  void discard_input() {
-    channel_->socket().async_read_some(
-        boost::asio::buffer(discarded_),
-        [me = shared_from_this()](failure failed, std::size_t) { me->on_discarded(failed); });
-  }
-
-  void on_discarded(failure failed) {
-    if (failed) return execute(state_.on_drained());
+  bool discard_input() {
+    if (!client_.discard()) return false;
     state_.on_heard(clock::now());
-    discard_input();
+    if (client_.is_drained()) execute(state_.on_drained());
+    return true;
   }
 
-  bool has_client_left() const {
-    failure ignored;
-    return channel_->has_peer_closed() && channel_->socket().available(ignored) == 0;
-  }
+  bool is_draining() const noexcept { return state_.current() == websocket_state::phase::draining; }
 
-  const std::shared_ptr<channel> channel_;
-  const std::shared_ptr<stream> lines_;
-  const std::shared_ptr<connection_buffers> buffers_;
-  detail::client_link& link_ = *detail::client_link::of(*lines_);
-  const std::function<void()> on_end_;
+  client_socket& client_;
+  stream& lines_;
+  connection_buffers& buffers_;
+  detail::client_link& link_ = *detail::client_link::of(lines_);
   websocket_state state_;
-  boost::beast::websocket::stream<channel_stream, false> socket_{*channel_};
   boost::beast::flat_buffer frame_;
-  std::string batch_, discarded_;
+  std::string batch_;
   std::string_view unwritten_;  ///< of the batch
+  /// Last, because its operations refer to the other members.
+  boost::beast::websocket::stream<websocket_io, false> socket_;
 };
 
-std::shared_ptr<websocket_session> websocket_session::accept(
-    std::shared_ptr<channel> over, const request_head& upgrade, std::shared_ptr<stream> lines,
-    std::shared_ptr<connection_buffers> buffers, const limits& bounds,
-    std::function<void()> on_end) {
-  auto made = std::make_shared<beast_session>(std::move(over), std::move(lines), std::move(buffers),
-                                              bounds, std::move(on_end));
+std::unique_ptr<websocket_session> websocket_session::accept(const parts& of,
+                                                             const request_head& upgrade,
+                                                             const limits& bounds) {
+  auto made = std::make_unique<beast_session>(of, bounds);
   made->start(upgrade);
   return made;
 }

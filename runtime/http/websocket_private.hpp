@@ -1,32 +1,44 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/http/channel_private.hpp>
+#include <coppice/runtime/http/client_socket_private.hpp>
 #include <coppice/runtime/http/request_head_private.hpp>
+
+#include <chrono>
+#include <memory>
+
+#include <boost/asio/execution_context.hpp>
 
 namespace coppice::http {
 
-/// A connection after its upgrade (RFC 6455). All members run on the server's I/O thread.
+/// A connection after its upgrade (RFC 6455). Its connection's mutex protects it.
 class websocket_session {
  public:
-  /// Completes the handshake. `on_end` must close the channel; it may be called several times.
-  static std::shared_ptr<websocket_session> accept(std::shared_ptr<channel> over,
-                                                   const request_head& upgrade,
-                                                   std::shared_ptr<stream> lines,
-                                                   std::shared_ptr<connection_buffers> buffers,
-                                                   const limits& bounds,
-                                                   std::function<void()> on_end);
+  /// These must outlive the session.
+  struct parts {
+    client_socket& socket;
+    stream& lines;
+    connection_buffers& buffers;
+    boost::asio::execution_context& context;
+  };
+
+  /// Begins the response to the handshake.
+  static std::unique_ptr<websocket_session> accept(const parts& of, const request_head& upgrade,
+                                                   const limits& bounds);
   virtual ~websocket_session() = default;
 
+  /// Does one thing that the socket's state allows. False: there is nothing to do.
+  virtual bool step() = 0;
   /// The stream has lines, or has ended.
   virtual void flush() = 0;
   /// Closes once the frame in flight is answered.
   virtual void leave() = 0;
   virtual void on_tick(std::chrono::steady_clock::time_point now) = 0;
-  virtual std::chrono::steady_clock::time_point next_tick() const = 0;
 
-  /// Called when `next_tick` may have become earlier.
-  std::function<void()> on_change;
+  virtual std::chrono::steady_clock::time_point next_tick() const = 0;
+  virtual bool wants_input() const = 0;
+  /// The connection has to be closed.
+  virtual bool has_ended() const = 0;
 };
 
 }  // namespace coppice::http

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/tcp/transport_private.hpp>
 #include <coppice/runtime/wire/address_private.hpp>
 
@@ -11,10 +10,13 @@
 
 namespace coppice::tcp {
 
+class network_thread;
+
 /// See `wire::dial_options::resolve`.
 using resolver = std::function<result<std::vector<wire::socket_address>>(const wire::place&)>;
 
-/// Starts the thread `coppice-tcp`. Without `resolve`, dials use the system's resolver.
-std::unique_ptr<network> make_asio_network(detail::core& home, const resolver& resolve = {});
+/// Its end stops `thread`. Without `resolve`, dials use the system's resolver.
+std::unique_ptr<network> make_asio_network(std::shared_ptr<network_thread> thread,
+                                           const resolver& resolve = {});
 
 }  // namespace coppice::tcp

@@ -23,13 +23,6 @@ void framing::append_frame(std::string& to, std::string_view payload) const {
   to.append(payload).append(delimiter);
 }
 
-void byte_queue::consume(std::size_t count) {
-  consumed_ += count;
-  if (consumed_ < size()) return;
-  std::string{view()}.swap(bytes_);
-  consumed_ = 0;
-}
-
 frame_decoder::outcome frame_decoder::next(const framing& rules, std::string& payload) {
   const std::string_view all = bytes_.view();
   if (all.empty() || all.size() < rules.length_bytes) return outcome::incomplete;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/byte_queue_private.hpp>
 #include <coppice/runtime/tcp/socket.hpp>
 
 #include <cstddef>
@@ -23,22 +24,7 @@ struct framing {
   void append_frame(std::string& to, std::string_view payload) const;
 };
 
-/// Bytes that are appended at the back and consumed at the front. It has no memory while it is
-/// empty, and moves each byte only a constant number of times.
-class byte_queue {
- public:
-  std::string_view view() const noexcept { return std::string_view{bytes_}.substr(consumed_); }
-  std::size_t size() const noexcept { return bytes_.size() - consumed_; }
-  bool empty() const noexcept { return size() == 0; }
-  std::size_t allocated() const noexcept { return bytes_.capacity(); }
-  /// Only for appending.
-  std::string& back() noexcept { return bytes_; }
-  void consume(std::size_t count);
-
- private:
-  std::string bytes_;
-  std::size_t consumed_ = 0;
-};
+using detail::byte_queue;
 
 class frame_decoder {
  public:

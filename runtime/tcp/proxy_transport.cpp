@@ -38,6 +38,7 @@ class proxy_transport final : public transport {
   std::string failure() const override { return failure_.empty() ? link_->failure() : failure_; }
   bool uses_reserved_descriptor() override { return link_->uses_reserved_descriptor(); }
   bool is_established() const override { return header_.is_complete(); }
+  void set_costly(bool is_costly) override { link_->set_costly(is_costly); }
   std::string peer_name() const override { return link_->peer_name(); }
 
  private:

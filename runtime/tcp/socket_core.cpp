@@ -105,6 +105,11 @@ void socket_core::read(tick now) {
     state_.on_input_ended(got == transport::status::failed ? transport_->failure() : "");
 }
 
+bool socket_core::is_in_frame_handler() const noexcept {
+  return actor_ && detail::this_worker.running == actor_ && owner_data_.frame_in_flight &&
+         actor_->current_envelope() == owner_data_.frame_in_flight;
+}
+
 void socket_core::send(tick now) {
   std::string_view rest = state_.unsent();
   if (!state_.can_send() || awaits_output_ || (rest.empty() && !transport_->has_unsent())) return;
@@ -113,7 +118,7 @@ void socket_core::send(tick now) {
     return state_.on_write_failed(transport_->failure());
   awaits_output_ = !rest.empty() || transport_->has_unsent();
   state_.on_sent(state_.unsent().size() - rest.size(), transport_->has_unsent(), now);
-  if (awaits_output_ && !is_gathering_) transport_->wait(direction::output, shared_from_this());
+  if (awaits_output_ && !awaits_flush_) transport_->wait(direction::output, shared_from_this());
 }
 
 void socket_core::schedule(tick now) {
@@ -194,8 +199,10 @@ bool socket_core::write(std::string_view payload) {
       return false;
     }
     const tick now = profile_->now();
+    // Other writes leave at once, so that a backlog is not written to a connection that has failed.
+    is_gathering_ = !awaits_output_ && state_.may_gather() && is_in_frame_handler();
     // The socket is writable, so `on_ready` follows promptly, even if this handler blocks.
-    if (!awaits_output_ && state_.may_gather() && !std::exchange(is_gathering_, true))
+    if (is_gathering_ && !std::exchange(awaits_flush_, true))
       transport_->wait(direction::output, shared_from_this());
     state_.write(payload, now);
     advance(now);
@@ -218,7 +225,7 @@ void socket_core::await_room(reply_slot<done> slot) {
 void socket_core::on_ready(direction of) {
   update([&](tick now) {
     (of == direction::input ? awaits_input_ : awaits_output_) = false;
-    if (of == direction::output) is_gathering_ = false;
+    if (of == direction::output) is_gathering_ = awaits_flush_ = false;
     if (of == direction::input && state_.wants_input()) read(now);
   });
   memory_.enforce();

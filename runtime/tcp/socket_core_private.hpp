@@ -22,8 +22,8 @@ namespace coppice::tcp {
 using socket_ptr = std::shared_ptr<socket_core>;
 using socket_table = detail::alarm_table<socket_core, tick>;
 
-/// The shell of `socket_state`, between a transport and an actor. Thread-safe: the network's thread
-/// reads, and the actor's thread writes directly. Once it has retired, it refers to nothing in the
+/// The shell of `socket_state`, between a transport and an actor. Thread-safe: any worker reads,
+/// and the actor's thread writes directly. Once it has retired, it refers to nothing in the
 /// actor system, so a `socket` may outlive that.
 class socket_core final : public transport::waiter,
                           public detail::buffer_holder,
@@ -88,6 +88,7 @@ class socket_core final : public transport::waiter,
   std::function<void()> advance(tick now);
   void execute(socket_state::action what, std::string& payload, tick now);
   void read(tick now);
+  bool is_in_frame_handler() const noexcept;
   void send(tick now);
   void schedule(tick now);
   void answer_room_waiters();
@@ -107,7 +108,8 @@ class socket_core final : public transport::waiter,
   std::unique_ptr<transport> transport_;
   detail::cell* actor_ = nullptr;
   bool awaits_input_ = false, awaits_output_ = false;
-  bool is_gathering_ = false;  ///< output is delayed until `on_ready`, although there is room
+  bool is_gathering_ = false;  ///< the output is delayed, although there may be room
+  bool awaits_flush_ = false;  ///< `on_ready` will end that
   tick buffering_since_ = socket_state::never, next_recheck_;
   handshake_handler on_handshake_;
   detail::drain_board::registration drain_hold_;

@@ -5,6 +5,7 @@
 #include <coppice/runtime/tcp/asio_network_private.hpp>
 #include <coppice/runtime/tcp/connect_attempt_private.hpp>
 #include <coppice/runtime/tcp/memory_network_private.hpp>
+#include <coppice/runtime/tcp/network_thread_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -44,6 +45,11 @@ class socket_service final : public actor<socket_tick, network_task, tcp::connec
   socket_registry& sockets_;
 };
 
+void require_running(const core& home) {
+  if (home.stop_deadline != 0)
+    throw bad_result{error{errc::stopped, "no socket can be opened while the system stops"}};
+}
+
 using buffer_user = std::pair<tcp::socket_core::usage, tcp::socket_ptr>;
 
 /// Small buffers stay, because one read fills them while a handler is busy. So do the newest,
@@ -73,14 +79,29 @@ socket_registry& socket_registry::of(core& home) {
   return registry;
 }
 
+std::shared_ptr<tcp::network_thread> socket_registry::thread_of(core& home) {
+  node_context& context = context_of(home);
+  socket_registry& registry = context.get_or_create(context.sockets);
+  const std::lock_guard lock{registry.start_mutex_};
+  registry.start_thread(home);
+  return registry.thread_;
+}
+
+void socket_registry::start_thread(core& home) {
+  if (thread_) return;
+  require_running(home);
+  thread_ = std::make_shared<tcp::network_thread>(&home);
+  home.at_stop.add(this, [this] { flush_at_stop(); });
+}
+
 void socket_registry::start(core& home) {
-  if (home.stop_deadline != 0)
-    throw bad_result{error{errc::stopped, "no socket can be opened while the system stops"}};
+  require_running(home);
+  if (!home.has_virtual_time()) start_thread(home);
   const auto post = [this](std::function<void()> task) {
     notify(*service_, network_task{std::move(task)});
   };
   if (home.has_virtual_time()) network_ = std::make_unique<tcp::memory_network>(post);
-  else network_ = tcp::make_asio_network(home);
+  else network_ = tcp::make_asio_network(thread_);
   home_ = &home;
   factory<socket_service, socket_registry*> arguments{{this}};
   service_ =
@@ -91,7 +112,6 @@ void socket_registry::start(core& home) {
   following_ = drain_board::of(home).follow([this](bool) {
     for (const tcp::socket_ptr& socket : sockets_.all()) socket->check_drain();
   });
-  home.at_stop.add(this, [this] { flush_at_stop(); });
 }
 
 tcp::socket_ptr socket_registry::open(std::shared_ptr<tcp::socket_profile> profile,
@@ -128,14 +148,14 @@ bool socket_registry::on_tick() {
 void socket_registry::flush_at_stop() {
   constexpr tick rest_of_stop_ms = 100;
   for (const tcp::socket_ptr& socket : sockets_.all()) socket->close(tcp::close_reason::closed);
-  while (on_tick() && home_->clock.read() + rest_of_stop_ms < home_->stop_deadline)
+  while (home_ && on_tick() && home_->clock.read() + rest_of_stop_ms < home_->stop_deadline)
     std::this_thread::sleep_for(std::chrono::milliseconds{5});
   close_all();
 }
 
 /// All actors have ended.
 void socket_registry::close_all() {
-  if (network_) network_->stop();
+  if (thread_) thread_->stop();
   for (const tcp::socket_ptr& socket : sockets_.all()) {
     socket->abort(tcp::close_reason::closed, {});
     socket->detach();

@@ -10,6 +10,10 @@
 #include <mutex>
 #include <vector>
 
+namespace coppice::tcp {
+class network_thread;
+}
+
 namespace coppice::detail {
 
 /// All TCP sockets of an actor system, and their network. It enforces their deadlines and memory
@@ -19,6 +23,9 @@ class socket_registry {
   /// The first call starts the network and the actor `/coppice.tcp`. It throws `bad_result` if the
   /// system is stopping.
   static socket_registry& of(core& home);
+  /// The thread that the system's TCP and HTTP listeners share. Requires real time, and throws
+  /// like `of`.
+  static std::shared_ptr<tcp::network_thread> thread_of(core& home);
   ~socket_registry() { close_all(); }
 
   tcp::network& network() noexcept { return *network_; }
@@ -33,6 +40,7 @@ class socket_registry {
 
  private:
   void start(core& home);
+  void start_thread(core& home);
   void flush_at_stop();
   void close_all();
 
@@ -40,6 +48,7 @@ class socket_registry {
   core* home_ = nullptr;
   cell_ptr service_;
   coppice::wire::tls_client_cache tls_contexts_;
+  std::shared_ptr<tcp::network_thread> thread_;
   std::unique_ptr<tcp::network> network_;
   drain_board::registration following_;
   std::atomic<std::uint64_t> last_number_{0};

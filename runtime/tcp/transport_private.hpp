@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/io_waiter_private.hpp>
 #include <coppice/actors/result.hpp>
 
 #include <chrono>
@@ -11,23 +12,17 @@
 #include <string>
 #include <string_view>
 
-/// The I/O behind sockets: Asio in real time, and memory in virtual time.
+/// The I/O behind TCP and HTTP connections: sockets in real time, and memory in virtual time.
 namespace coppice::tcp {
 
-enum class direction : std::uint8_t { input, output };
+using direction = detail::io_event;
 
 /// One end of a byte stream, which closes when it is destroyed. Calls never block, and must not
 /// overlap.
 class transport {
  public:
   enum class status : std::uint8_t { open, ended, failed };
-  class waiter {
-   public:
-    virtual void on_ready(direction of) = 0;
-
-   protected:
-    ~waiter() = default;
-  };
+  using waiter = detail::io_waiter;
 
   virtual ~transport() = default;
 
@@ -35,7 +30,7 @@ class transport {
   virtual status read(std::string& to) = 0;
   /// Removes from `bytes` what it can take now. Also sends what `has_unsent` reports.
   virtual status write(std::string_view& bytes) = 0;
-  /// Calls `who` once, later, on the network's thread, unless the transport is destroyed first.
+  /// Calls `who` once, later and on any thread, unless the transport is destroyed first.
   virtual void wait(direction of, std::shared_ptr<waiter> who) = 0;
   /// Ends the output.
   virtual void finish() = 0;
@@ -53,12 +48,14 @@ class transport {
   // For TLS and the PROXY protocol, whose handshakes `read` and `write` drive.
   virtual bool is_established() const { return true; }
   virtual bool has_unsent() const { return false; }
+  /// See `io_source::set_costly`.
+  virtual void set_costly(bool /*is_costly*/) {}
   virtual std::string peer_name() const { return {}; }
   /// Why the peer's certificate is no longer accepted; empty if it is.
   virtual std::string recheck() { return {}; }
 };
 
-/// Thread-safe. Callbacks run on its one thread, and never within the call that passes them.
+/// Thread-safe. Its callbacks run on one thread, and never within the call that passes them.
 class network {
  public:
   /// Listens until it is destroyed.
@@ -77,7 +74,7 @@ class network {
   virtual result<std::unique_ptr<port>> listen(const std::string& address, port_events to) = 0;
   virtual void dial(const std::string& address, std::chrono::milliseconds timeout,
                     dial_handler then) = 0;
-  /// No callback runs afterwards. Transports must still be destroyed before the network.
+  /// None of these callbacks runs afterwards. Transports must be destroyed before the network.
   virtual void stop() {}
 };
 

@@ -63,9 +63,9 @@ class peer {
     ::setsockopt(socket_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   }
   bool connected() const { return connected_; }
-  bool send(std::string_view text) {
+  bool send(std::string_view text, int flags = 0) {
     while (!text.empty()) {
-      const ssize_t sent = ::send(socket_, text.data(), text.size(), MSG_NOSIGNAL);
+      const ssize_t sent = ::send(socket_, text.data(), text.size(), MSG_NOSIGNAL | flags);
       if (sent <= 0) return false;
       text.remove_prefix(static_cast<std::size_t>(sent));
     }

@@ -72,7 +72,7 @@ class websocket_model {
       receive(bytes_per_tick);
       complete_writes();
       now_ += tick;
-      execute(state_.on_tick(inspect(), now_));
+      if (now_ >= state_.next_tick()) execute(state_.on_tick(inspect(), now_));
     }
   }
 

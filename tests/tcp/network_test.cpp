@@ -6,6 +6,7 @@
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/tcp/asio_network_private.hpp>
+#include <coppice/runtime/tcp/network_thread_private.hpp>
 #include <coppice/runtime/wire/lookup_queue_private.hpp>
 
 #include <doctest/doctest.h>
@@ -59,7 +60,7 @@ class fake_dns_network {
  public:
   explicit fake_dns_network(const address_list& addresses = {ip("127.0.0.1")})
       : network_(tcp::make_asio_network(
-            coppice::detail::core_of(home_),
+            std::make_shared<tcp::network_thread>(&coppice::detail::core_of(home_)),
             [addresses, count = lookups_, gate = gate_.get_future().share()](const wire::place& p) {
               ++*count;
               if (p.host.starts_with("slow")) gate.wait();

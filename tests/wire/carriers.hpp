@@ -42,7 +42,7 @@ inline std::size_t write(link& to, std::string_view text) {
 
 /// Remembers what a carrier tells. The hooks are called first, by the carrier's thread, and are
 /// set before it starts.
-class ear final : public coppice::wire::link_events {
+class ear : public coppice::wire::link_events {
  public:
   struct heard {
     std::vector<link_ptr> open;

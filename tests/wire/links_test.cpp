@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/wire/certificates.hpp>
+#include <coppice/runtime/wire/time_planner_private.hpp>
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -481,6 +482,23 @@ TEST_CASE("a link may outlive its carrier") {
   CHECK(write(*left, "anyone?") == 0);
   left->close("too late");
   CHECK(left->info().dialled == "stock");
+}
+
+TEST_CASE("a carrier omits the ticks that its events do not need, until bytes change that") {
+  struct planning_ear final : ear, coppice::wire::time_planner {
+    std::chrono::steady_clock::duration time_until_due() override {
+      return now().bytes.empty() ? 1h : 0h;
+    }
+  } sleeper;
+  side other{plain()};
+  socket_carrier carrier{plain()};
+  REQUIRE(carrier.start("", sleeper));
+  carrier.dial("stock", other.start());
+  sleeper.opened();
+  const int times = sleeper.now().times;
+  CHECK(sleeper.never(100ms, [&](const ear::heard& h) { return h.times > times + 1; }));
+  write(*other.ear.opened(), "wake up");
+  CHECK(sleeper.until([&](const ear::heard& h) { return h.times > times + 5; }));
 }
 
 TEST_CASE("time comes while there is something to time, or when it was asked for") {

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/io_poller_private.hpp>
+#include <coppice/runtime/base/unique_fd_private.hpp>
+#include <coppice/runtime/tcp/transport_private.hpp>
+
+#include <sys/types.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+namespace coppice::tcp {
+
+/// The transport of a connected, non-blocking TCP or Unix socket.
+class socket_transport final : public transport {
+ public:
+  static constexpr std::size_t max_read_bytes = std::size_t{64} * 1024;
+
+  /// The poller must outlive the transport. Without one, `wait` must not be called.
+  socket_transport(unique_fd socket, std::string peer, detail::io_poller* poller,
+                   std::size_t read_bytes = max_read_bytes);
+
+  status read(std::string& to) override;
+  status write(std::string_view& bytes) override;
+  void wait(direction of, std::shared_ptr<waiter> who) override;
+  void finish() override;
+  void reset_on_close() override;
+  bool is_delivered() override { return unacknowledged_bytes() == 0; }
+  std::string peer_address() const override { return peer_; }
+  std::string failure() const override;
+  bool uses_reserved_descriptor() override;
+  void set_costly(bool is_costly) override;
+
+  int descriptor() const noexcept { return socket_.get(); }
+  /// Has the kernel probe a quiet peer.
+  void keep_alive();
+  /// Like `read` for one byte, which stays unread.
+  status peek(std::optional<char>& first);
+  /// Whether the peer has ended its output or reset the connection, even if input is unread.
+  bool has_peer_closed() const noexcept;
+  bool has_unread_input() const noexcept;
+  /// Written bytes that the peer's kernel has not acknowledged. 0 if unknown.
+  std::uint64_t unacknowledged_bytes() const noexcept;
+  /// All bytes that it has acknowledged so far. 0 if unknown.
+  std::uint64_t acknowledged_bytes() const noexcept;
+
+ private:
+  /// Shortens `into` to what has arrived.
+  status receive(std::span<char>& into, int flags);
+  status status_after_error(direction of, std::uint64_t changes);
+
+  const unique_fd socket_;
+  const std::string peer_;
+  const std::size_t read_bytes_;
+  std::optional<detail::io_source> source_;
+  int error_ = 0;
+  bool is_tcp_ = true;
+};
+
+}  // namespace coppice::tcp
