@@ -209,6 +209,7 @@ void scheduler::look_after_workers(tick now) {
     }
     if (now - w.seen_at >= 2) {
       home_.overdue.run();
+      w.deferred.take_each([this](io_task&& task) { poller()->post(std::move(task)); });
       w.spawned.drain([this](caf::resumable* job) { inject(job); });
       if (caf::resumable* job = w.queue.take_next()) inject(job);
       else if (!w.queue.ring_empty() || injected_count_.load()) wake_one();

@@ -46,7 +46,7 @@ struct handler_watch {
 /// clock thread drives the tick and the wheels and looks after workers that do not come back; it
 /// sleeps while all workers sleep. If the system has sockets, one idle worker sleeps in their
 /// `io_poller`, and busy workers serve them between jobs.
-class scheduler final : public scheduler_base {
+class scheduler final : public scheduler_base, private io_workers {
  public:
   static constexpr std::size_t max_workers = 64;
 
@@ -128,7 +128,9 @@ class scheduler final : public scheduler_base {
     const io_poller* const sockets = poller();
     return sockets && sockets->needs_worker();
   }
-  void on_socket_task(std::size_t waiting);
+  worker* current_worker() const noexcept;
+  void on_task(std::size_t waiting) override;
+  bool defer(io_task& task) override;
   bool are_sockets_attended() const noexcept;
   void look_after_sockets();
   result<void> add_worker();

@@ -19,6 +19,8 @@ class socket_turns {
   /// also poll at this interval.
   static constexpr std::chrono::microseconds short_burst{200};
   static constexpr std::chrono::milliseconds longest_turn{1};
+  /// Fewer long bursts in a row may be due to cold caches or preemption.
+  static constexpr int max_long_bursts = 4;
 
   /// For a worker that has actors to run. They get as much time as the sockets had, so that fast
   /// peers cannot starve them.
@@ -30,13 +32,14 @@ class socket_turns {
   bool on_woken(std::size_t tasks, time_point now) noexcept {
     woken_at_ = now;
     tasks_ = tasks;
-    is_alone_ = tasks > 0 && !has_long_handlers_;
-    return tasks > 0 && has_long_handlers_;
+    const bool has_long_handlers = long_bursts_ == max_long_bursts;
+    is_alone_ = tasks > 0 && !has_long_handlers;
+    return tasks > 0 && has_long_handlers;
   }
   void on_polled(std::size_t tasks) noexcept { tasks_ += tasks_ > 0 ? tasks : 0; }
   void on_idle(time_point now) noexcept {
-    if (tasks_ > 0)
-      has_long_handlers_ = now - woken_at_ > static_cast<std::int64_t>(tasks_) * short_burst;
+    const bool was_long = now - woken_at_ > static_cast<std::int64_t>(tasks_) * short_burst;
+    if (tasks_ > 0) long_bursts_ = was_long ? std::min(long_bursts_ + 1, max_long_bursts) : 0;
     tasks_ = 0;
     is_alone_ = false;
   }
@@ -52,7 +55,8 @@ class socket_turns {
  private:
   time_point actors_until_{}, woken_at_{};
   std::size_t tasks_ = 0;  ///< from polls since the worker was woken; 0: no socket woke it
-  bool is_alone_ = false, has_long_handlers_ = false;
+  int long_bursts_ = 0;  ///< in a row
+  bool is_alone_ = false;
 };
 
 /// Decides what the clock thread does about sockets that no worker attends to. Pure.

@@ -12,17 +12,30 @@ std::shared_ptr<io_poller> io_poller::of(core& home) {
 std::shared_ptr<io_poller> scheduler::shared_poller() {
   const std::lock_guard lock{grow_guard_};
   if (owned_poller_) return owned_poller_;
-  owned_poller_ =
-      std::make_shared<io_poller>([this](std::size_t waiting) { on_socket_task(waiting); });
+  io_workers* const workers = this;
+  owned_poller_ = std::make_shared<io_poller>(workers);
   poller_.store(owned_poller_.get());
   clock_parker_.wake();  // which finds that no worker polls yet
   return owned_poller_;
 }
 
-void scheduler::on_socket_task(std::size_t waiting) {
+scheduler::worker* scheduler::current_worker() const noexcept {
   worker* const own = workers_[this_worker.shard % max_workers].load(std::memory_order_acquire);
+  return own && own == this_worker.unit ? own : nullptr;
+}
+
+bool scheduler::defer(io_task& task) {
+  worker* const own = current_worker();
+  if (!own) return false;
+  own->deferred.add(std::move(task));
+  wake_clock();
+  return true;
+}
+
+void scheduler::on_task(std::size_t waiting) {
+  worker* const own = current_worker();
   // A worker runs the task itself when its job returns. Otherwise the clock thread notices.
-  if (!own || own != this_worker.unit) wake_one();
+  if (!own) wake_one();
   else if (waiting > 1) own->ask_for_help();
   wake_clock();
 }
@@ -56,6 +69,8 @@ bool scheduler::worker::is_poll_due(const io_poller& sockets,
 
 /// Between two jobs.
 void scheduler::worker::share_time_with(io_poller& sockets) {
+  deferred.take_each([](io_task&& task) { task.who->on_ready(task.what); });
+  if (since_injected_ < injection_interval && !sockets.needs_worker()) return;
   const auto now = std::chrono::steady_clock::now();
   if (turns_.may_serve(now) && (sockets.needs_worker() || is_poll_due(sockets, now)))
     serve(sockets, now);

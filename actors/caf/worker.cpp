@@ -18,9 +18,6 @@ namespace {
 /// A worker serves its own slot for at most this many consecutive events before it checks its ring.
 /// Together with a slice's 64, other jobs wait for at most 256 events of a busy pair.
 constexpr std::uint32_t slot_streak = 192;
-/// A worker checks the injection queue at this interval, in events, even if it has local work. The
-/// interval exceeds a slice, so that local work runs too.
-constexpr std::uint32_t injection_interval = 128;
 /// A job that runs alone defers its end-of-slice work for this many slices, so that its sends to
 /// another node leave in larger batches.
 constexpr std::uint32_t most_put_off = 8;
@@ -121,7 +118,8 @@ void scheduler::worker::on_backlog(cell& receiver) {
 
 inline void scheduler::worker::check_sockets() {
   io_poller* const sockets = owner_.poller();
-  if (sockets && (since_injected_ >= injection_interval || sockets->needs_worker())) [[unlikely]]
+  if (sockets && (since_injected_ >= injection_interval || sockets->needs_worker() ||
+                  !deferred.empty())) [[unlikely]]
     share_time_with(*sockets);
 }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/caf/deferred_tasks_private.hpp>
 #include <coppice/actors/caf/early_wake_private.hpp>
 #include <coppice/actors/caf/extra_slices_private.hpp>
 #include <coppice/actors/caf/handler_times_private.hpp>
@@ -33,6 +34,7 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
 
   run_queue<caf::resumable> queue;
   spawn_stack<caf::resumable> spawned;
+  deferred_tasks deferred;
   slice_mark mark;
   /// Odd while inside a job. The watchdog compares it between its rounds.
   std::atomic<std::uint64_t> epoch{0};
@@ -46,6 +48,10 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   handler_watch watched;
 
  private:
+  /// A worker checks the injection queue at this interval, in events, even if it has local work.
+  /// The interval exceeds a slice, so that local work runs too.
+  static constexpr std::uint32_t injection_interval = 128;
+
   std::chrono::nanoseconds run_time() noexcept override { return clock_.now(); }
   void requeue(caf::resumable* job) override;
 

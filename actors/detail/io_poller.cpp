@@ -28,6 +28,14 @@ void reset_eventfd(int descriptor) noexcept {
   ::eventfd_read(descriptor, &ignored);
 }
 
+/// Among many connections, each one has left the cache since its last event.
+void prefetch_waiter(const io_waiter& who) noexcept {
+  constexpr std::uintptr_t line_bytes = 64, lines = 10;
+  for (std::uintptr_t i = 0; i < lines; ++i)
+    __builtin_prefetch(
+        reinterpret_cast<const void*>(reinterpret_cast<std::uintptr_t>(&who) + i * line_bytes), 1);
+}
+
 [[noreturn]] void refuse_poller(int code) {
   throw bad_result{
       error{errc::limit, "sockets cannot be polled: " + std::generic_category().message(code) +
@@ -42,11 +50,11 @@ io_poller::descriptor::descriptor(int opened) : number(opened) {
 
 io_poller::descriptor::~descriptor() { ::close(number); }
 
-io_poller::io_poller(worker_call call_worker)
+io_poller::io_poller(io_workers* workers)
     : epoll_(::epoll_create1(EPOLL_CLOEXEC)),
       interrupter_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
       standby_bell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)),
-      call_worker_(std::move(call_worker)) {
+      workers_(workers) {
   // Level-triggered, so that a `poll` cannot take the interrupt away from a `wait`.
   epoll_event wanted{EPOLLIN, {.u64 = interrupter_key}};
   if (::epoll_ctl(epoll_.number, EPOLL_CTL_ADD, interrupter_.number, &wanted) != 0)
@@ -69,33 +77,34 @@ std::size_t io_poller::enqueue(std::shared_ptr<io_waiter>& who, io_event what, b
 
 void io_poller::announce(std::size_t waiting) {
   if (waiting == 0) return;
-  if (call_worker_) call_worker_(waiting);
+  if (workers_) workers_->on_task(waiting);
   else ring_standby();
 }
 
-void io_poller::post(std::shared_ptr<io_waiter> who) {
+void io_poller::post(io_task task) {
   std::unique_lock lock{mutex_};
-  const std::size_t waiting = enqueue(who, io_event::posted, false);
+  const std::size_t waiting = enqueue(task.who, task.what, false);
   lock.unlock();
   announce(waiting);
 }
 
-bool io_poller::run_first(std::deque<task>& queue) {
+bool io_poller::run_first(std::deque<io_task>& queue) {
   std::unique_lock lock{mutex_};
   if (queue.empty()) return false;
-  const task next = std::move(queue.front());
+  const io_task next = std::move(queue.front());
   queue.pop_front();
   if (&queue == &ready_) {
     begun_.store(tasks_begun() + 1, std::memory_order_relaxed);
     if (ready_.empty()) needs_.fetch_and(poll_request);
   }
+  if (!queue.empty()) prefetch_waiter(*queue.front().who);
   lock.unlock();
   next.who->on_ready(next.what);
   return true;
 }
 
 void io_poller::close() {
-  std::deque<task> ready, costly;  // destroyed without the lock
+  std::deque<io_task> ready, costly;  // destroyed without the lock
   const std::lock_guard lock{mutex_};
   is_closed_ = true;
   ready.swap(ready_);
@@ -134,7 +143,7 @@ std::size_t io_poller::collect(int timeout_ms) {
 // ---- the standby thread -------------------------------------------------------------------------
 
 std::vector<int> io_poller::standby_descriptors() const {
-  if (call_worker_) return {standby_bell_.number};
+  if (workers_) return {standby_bell_.number};
   return {standby_bell_.number, epoll_.number};
 }
 
@@ -150,7 +159,7 @@ void io_poller::call_standby() noexcept {
 void io_poller::stand_by() {
   reset_eventfd(standby_bell_.number);
   is_bell_ringing_.store(false);
-  if (is_neglected_.exchange(false) || !call_worker_) {
+  if (is_neglected_.exchange(false) || !workers_) {
     const bool has_more_events = poll() >= io_batch_size / 2;
     for (std::size_t i = 0; i < io_batch_size && run_next();) ++i;
     if (has_more_events || has_tasks()) call_standby();

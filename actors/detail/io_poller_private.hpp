@@ -9,15 +9,32 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <functional>
 #include <memory>
 #include <mutex>
+#include <utility>
 #include <vector>
 
 namespace coppice::detail {
 
 struct core;
 class io_source;
+
+struct io_task {
+  std::shared_ptr<io_waiter> who;
+  io_event what;
+};
+
+/// The threads that serve a poller. They are called without its lock.
+class io_workers {
+ public:
+  /// A task has been queued, and the queue now has this length.
+  virtual void on_task(std::size_t waiting) = 0;
+  /// If the calling thread is a worker, it takes the task, to run it when its job returns.
+  virtual bool defer(io_task& task) = 0;
+
+ protected:
+  ~io_workers() = default;
+};
 
 /// An edge-triggered epoll set, and the queue of the tasks that its events have made ready. A task
 /// is one call of `io_waiter::on_ready`.
@@ -28,20 +45,22 @@ class io_source;
 class io_poller {
  public:
   using time_point = std::chrono::steady_clock::time_point;
-  /// Called without a lock by a thread that has queued a task, with the length of the queue.
-  using worker_call = std::function<void(std::size_t)>;
 
   /// The poller of the system's workers, which the first call creates. Null in virtual time.
   static std::shared_ptr<io_poller> of(core& home);
 
-  /// `call_worker` is null if there are no workers. Throws `bad_result` without free descriptors.
-  explicit io_poller(worker_call call_worker = nullptr);
+  /// `workers` may be null, and must outlive all sources and posts. Throws `bad_result` without
+  /// free descriptors.
+  explicit io_poller(io_workers* workers = nullptr);
   ~io_poller() = default;
   io_poller(const io_poller&) = delete;
   io_poller& operator=(const io_poller&) = delete;
 
-  /// Queues a task with the event `posted`.
-  void post(std::shared_ptr<io_waiter> who);
+  void post(io_task task);
+  /// The same, but on a worker the task waits until the current job has returned or stalled.
+  void post_after_job(io_task task) {
+    if (!workers_ || !workers_->defer(task)) post(std::move(task));
+  }
   /// Discards the queued tasks, and all later ones.
   void close();
 
@@ -83,28 +102,24 @@ class io_poller {
 
     const int number;
   };
-  struct task {
-    std::shared_ptr<io_waiter> who;
-    io_event what;
-  };
   enum need : std::uint8_t { tasks = 1, poll_request = 2 };
 
   std::size_t collect(int timeout_ms);
   /// With the lock. Returns the length of `ready_`, or 0 if no worker has to be called.
   std::size_t enqueue(std::shared_ptr<io_waiter>& who, io_event what, bool is_costly);
   void announce(std::size_t waiting);
-  bool run_first(std::deque<task>& queue);
+  bool run_first(std::deque<io_task>& queue);
   void ring_standby() noexcept;
 
   const descriptor epoll_, interrupter_, standby_bell_;
-  const worker_call call_worker_;
+  io_workers* const workers_;
   std::atomic<bool> is_bell_ringing_{false}, is_neglected_{false};
   /// Busy workers read this between any two jobs.
   alignas(64) std::atomic<std::uint8_t> needs_{0};
 
   alignas(64) std::mutex mutex_;
-  std::deque<task> ready_;
-  std::deque<task> costly_;  ///< only for the standby thread
+  std::deque<io_task> ready_;
+  std::deque<io_task> costly_;  ///< only for the standby thread
   std::vector<io_source*> sources_;  ///< by descriptor
   std::uint32_t last_source_ = 0;
   bool is_closed_ = false;
@@ -131,6 +146,7 @@ class io_source {
   int failure() const noexcept { return failure_; }
   /// Calls `who` once, and never within this call. It replaces an earlier waiter for the event.
   void wait(io_event what, std::shared_ptr<io_waiter> who);
+  io_poller& poller() const noexcept { return poller_; }
   std::uint64_t changes(io_event of) const noexcept { return side(of).changes.load(); }
   void on_exhausted(io_event of, std::uint64_t changes) noexcept {
     side(of).exhausted_at = changes;

@@ -8,7 +8,7 @@ namespace coppice::detail {
 enum class io_event : std::uint8_t {
   input,  ///< the socket may have bytes to read, or its input has ended
   output,  ///< the socket may have room, or has failed
-  posted  ///< see `io_poller::post`
+  posted  ///< another thread has left something for the waiter
 };
 
 /// Gets the events of a socket. They arrive on any thread, possibly at the same time, and possibly

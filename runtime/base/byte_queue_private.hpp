@@ -19,7 +19,8 @@ class byte_queue {
   std::string& back() noexcept { return bytes_; }
   void consume(std::size_t count) {
     consumed_ += count;
-    if (consumed_ < size()) return;
+    constexpr std::size_t worth_freeing = 4'096;
+    if (!empty() && (consumed_ < size() || consumed_ < worth_freeing)) return;
     std::string{view()}.swap(bytes_);
     consumed_ = 0;
   }

@@ -55,7 +55,7 @@ void connection::wake() {
 
 void connection::wake(const std::lock_guard<std::mutex>& /*inbox_lock*/) {
   if (!inbox_.is_closed && !inbox_.is_posted.exchange(true))
-    home_.network->poller().post(shared_from_this());
+    home_.network->poller().post({shared_from_this(), detail::io_event::posted});
 }
 
 void connection::on_ready(detail::io_event what) {
@@ -91,11 +91,7 @@ bool connection::step() {
   switch (phase_) {
     case phase::waiting:
     case phase::reading: return read_request();
-    case phase::handling: {
-      std::optional<response> answer = take_reply(false);
-      if (answer) respond(std::move(*answer), keep_);
-      return answer.has_value();
-    }
+    case phase::handling: return inbox_.has_reply && take_reply(false);
     case phase::responding:
       if (!socket_->is_sent()) return false;
       on_written();
@@ -164,9 +160,9 @@ void connection::on_tick(clock::time_point now) {
       deadline_ = std::min(deadline_, now + drain_time);
     if (phase_ == phase::handling) {
       // A response whose task no worker has run yet is in time.
-      if (auto answer = take_reply(now >= deadline_)) return respond(std::move(*answer), keep_);
+      if (take_reply(now >= deadline_)) return;
       if (home_.options.for_anyone && has_left()) {
-        report_response(0);
+        report_response(0, now);
         return close();
       }
     }

@@ -71,7 +71,7 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
     std::uint64_t awaited = 0;  ///< the number of the request whose response is wanted; 0: none
     std::optional<response> reply;
     bool is_closed = false;
-    std::atomic<bool> is_posted{false};
+    std::atomic<bool> has_reply{false}, is_posted{false};
   };
 
   /// How long a connection stays open for a silent client after its last response.
@@ -111,19 +111,19 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
   bool may_post() const;
   void handle_request();
   void hand_over(request asked);
-  void hand_over_for_later(request asked);
+  void hand_over_for_later(request&& asked);
 
   // connection_responses.cpp: from the handler to the last byte.
   void deliver(std::uint64_t number, response& answer);
-  std::optional<response> take_reply(bool gives_up);
+  bool take_reply(bool gives_up);
   void on_handled(response answer);
   response adapted(response refused) const;
   void count_refusal(const response& with) const;
   void refuse(unsigned status, std::string_view error, std::string_view hint);
   void refuse_surplus();
-  void respond(response answer, bool keep);
-  void report_response(unsigned status) const;
-  void begin_write();
+  void respond(response&& answer, bool keep);
+  void report_response(unsigned status, clock::time_point now) const;
+  void begin_write(clock::time_point now);
   void on_sent(std::size_t bytes);
   void on_written();
   void after_response();

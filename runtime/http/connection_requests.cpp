@@ -232,7 +232,7 @@ void connection::handle_request() {
   else hand_over(std::move(asked));
 }
 
-void connection::hand_over_for_later(request asked) {
+void connection::hand_over_for_later(request&& asked) {
   at_work(true);
   if (home_.ending) {
     const auto traits = detail::request_traits::of(asked);

@@ -26,14 +26,21 @@ void connection::deliver(std::uint64_t number, response& answer) {
   if (inbox_.is_closed || number != inbox_.awaited) return;
   inbox_.awaited = 0;
   inbox_.reply = std::move(answer);
+  inbox_.has_reply = true;
   wake(lock);
 }
 
-/// `gives_up`: a later response is discarded.
-std::optional<response> connection::take_reply(bool gives_up) {
-  const std::lock_guard lock{inbox_.mutex};
-  if (gives_up) inbox_.awaited = 0;
-  return std::exchange(inbox_.reply, std::nullopt);
+/// Responds if the handler has. `gives_up`: a later response is discarded.
+bool connection::take_reply(bool gives_up) {
+  {
+    const std::lock_guard lock{inbox_.mutex};
+    if (gives_up) inbox_.awaited = 0;
+    if (!inbox_.has_reply.exchange(false)) return false;
+  }
+  // No other thread touches the reply before the next request is handed over.
+  respond(std::move(*inbox_.reply), keep_);
+  inbox_.reply.reset();
+  return true;
 }
 
 /// For a handler that has run on the server's second thread.
@@ -78,7 +85,7 @@ void connection::count_refusal(const response& with) const {
 
 // ---- writing ------------------------------------------------------------------------------------
 
-void connection::respond(response answer, bool keep) {
+void connection::respond(response&& answer, bool keep) {
   phase_ = phase::responding;
   since_ = clock::now();
   afterwards_ = std::exchange(answer.afterwards, nullptr);
@@ -89,14 +96,14 @@ void connection::respond(response answer, bool keep) {
     answer = adapted(
         refusal(500, "the handler returned the invalid status " + std::to_string(answer.status)));
   }
-  report_response(reported_status(answer));
+  report_response(reported_status(answer), since_);
   const bool has_content = allows_content(answer.status), streamed = has_content && answer.records;
   if (!has_content) answer.body.clear();
   if (answer.records && !(with_body_ && has_content)) std::exchange(answer.records, nullptr)->end();
   keep_ = keep && !answer.records && !home_.ending;
   append_head(socket_->output(), answer,
               {.streamed = streamed, .chunked = chunked_, .keep_alive = keep_}, std::time(nullptr));
-  begin_write();
+  begin_write(since_);
   records_ = std::move(answer.records);
   if (!records_) return socket_->add_body(with_body_ ? std::move(answer.body) : std::string{});
   phase_ = phase::streaming;
@@ -105,21 +112,21 @@ void connection::respond(response answer, bool keep) {
   write_records(std::move(answer.body), false);
 }
 
-void connection::report_response(unsigned status) const {
+void connection::report_response(unsigned status, clock::time_point now) const {
   if (home_.options.on_response && !is_surplus_)
-    home_.options.on_response(status, clock::now() - request_began_);
+    home_.options.on_response(status, now - request_began_);
 }
 
-void connection::begin_write() {
+void connection::begin_write(clock::time_point now) {
   writing_ = true;
   sent_in_time_ = 0;
-  deadline_ = clock::now() + limits().write_deadline;
+  deadline_ = now + limits().write_deadline;
 }
 
 /// A large response has the write deadline for each of its parts.
 void connection::on_sent(std::size_t bytes) {
   sent_in_time_ += bytes;
-  if (writing_ && sent_in_time_ >= client_socket::write_bytes) begin_write();
+  if (writing_ && sent_in_time_ >= client_socket::write_bytes) begin_write(clock::now());
 }
 
 void connection::on_written() {
@@ -170,7 +177,7 @@ void connection::upgrade(std::shared_ptr<stream> lines) {
     return refuse(400, "data has arrived before the end of the WebSocket handshake",
                   "wait for the response");
   phase_ = phase::upgraded;
-  report_response(101);
+  report_response(101, since_);
   records_ = std::move(lines);
   session_ = websocket_session::accept({*socket_, *records_, *buffers_, home_.network->io()},
                                        reader_.head(), limits());
@@ -215,7 +222,7 @@ void connection::write_records(std::string records, bool last) {
   if (last && chunked_) records += "0\r\n\r\n";
   socket_->add_body(std::move(records));
   is_last_write_ = last;
-  begin_write();
+  begin_write(clock::now());
 }
 
 }  // namespace coppice::http

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <memory>
 
 #include <boost/beast/core/string.hpp>
 #include <boost/beast/http/status.hpp>
@@ -79,11 +80,14 @@ void append_description(std::string& head, const response& answer, std::time_t n
 
 /// For a response without headers of its own. Valid until the next call on this thread.
 std::string_view cached_description(const response& answer, std::time_t now) {
-  thread_local struct {
+  struct description {
     unsigned status = 0;
     std::time_t at = 0;
-    std::string content_type, text;
-  } last;
+    std::string content_type{}, text{};
+  };
+  // On the heap, because a library that is loaded late has little thread-local storage.
+  thread_local const auto cache = std::make_unique<description>();
+  description& last = *cache;
   if (answer.status != last.status || now != last.at || answer.content_type != last.content_type) {
     last = {answer.status, now, answer.content_type, {}};
     append_description(last.text, answer, now);
@@ -124,8 +128,11 @@ std::optional<absolute_target> split_absolute_target(std::string_view text) {
 }
 
 std::string_view header_in(const request& asked, const char* name) {
-  const auto found = asked.headers.find(name);
-  return found == asked.headers.end() ? std::string_view{} : found->second;
+  // For a few headers, this is faster than `find`, which also needs a `std::string`.
+  const std::string_view wanted{name};
+  for (const auto& [key, value] : asked.headers)
+    if (key == wanted) return value;
+  return {};
 }
 
 std::string bearer_challenge(bool had_token) {

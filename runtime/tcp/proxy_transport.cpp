@@ -28,6 +28,9 @@ class proxy_transport final : public transport {
   }
   status write(std::string_view& bytes) override { return link_->write(bytes); }
   void wait(direction of, std::shared_ptr<waiter> who) override { link_->wait(of, std::move(who)); }
+  void wait_for_handler(std::shared_ptr<waiter> who) override {
+    link_->wait_for_handler(std::move(who));
+  }
   void finish() override { link_->finish(); }
   void reset_on_close() override { link_->reset_on_close(); }
   bool is_delivered() override { return link_->is_delivered(); }

@@ -127,7 +127,10 @@ void socket_core::schedule(tick now) {
     transport_->wait(direction::input, shared_from_this());
   buffering_since_ =
       state_.buffered() > uncounted_bytes ? std::min(buffering_since_, now) : socket_state::never;
-  next_tick_.set(std::min({state_.deadline(), buffering_since_, next_recheck_}));
+  // An early tick only schedules the next one, so a deadline that moves back needs no store. That
+  // store would contend with the other workers' sockets for its cache line.
+  const tick due = std::min({state_.deadline(), buffering_since_, next_recheck_});
+  if (due < alarm_at_ || alarm_at_ <= now) next_tick_.set(alarm_at_ = due);
 }
 
 void socket_core::answer_room_waiters() {
@@ -201,11 +204,10 @@ bool socket_core::write(std::string_view payload) {
     const tick now = profile_->now();
     // Other writes leave at once, so that a backlog is not written to a connection that has failed.
     is_gathering_ = !awaits_output_ && state_.may_gather() && is_in_frame_handler();
-    // The socket is writable, so `on_ready` follows promptly, even if this handler blocks.
     if (is_gathering_ && !std::exchange(awaits_flush_, true))
-      transport_->wait(direction::output, shared_from_this());
+      transport_->wait_for_handler(shared_from_this());
     state_.write(payload, now);
-    advance(now);
+    if (!is_gathering_ || !state_.may_gather()) advance(now);
   }
   if (!state_.can_write()) {
     if (profile_) profile_->count_late_write();

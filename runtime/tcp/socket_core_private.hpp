@@ -101,6 +101,7 @@ class socket_core final : public transport::waiter,
   const std::uint64_t number_;
   std::string peer_address_;
   socket_table::alarm next_tick_;
+  tick alarm_at_ = 0;  ///< the value of `next_tick_`
   std::atomic<bool> has_retired_{false};
   std::mutex mutex_;
   std::shared_ptr<socket_profile> profile_;

@@ -203,6 +203,9 @@ void socket_state::set_idle_timeout(tick ms, tick now) noexcept {
 
 void socket_state::write(std::string_view payload, tick now) {
   if (!has_output()) last_progress_ = now;
+  // The replies to the other frames will probably be about as long as those frames.
+  if (unsent_.empty() && decoder_.buffered() > 0)
+    unsent_.back().reserve(std::min(decoder_.buffered() + 2 * payload.size(), std::size_t{2'048}));
   rules_.frames.append_frame(unsent_.back(), payload);
 }
 

@@ -100,6 +100,11 @@ void socket_transport::wait(direction of, std::shared_ptr<waiter> who) {
   source_->wait(of, std::move(who));
 }
 
+void socket_transport::wait_for_handler(std::shared_ptr<waiter> who) {
+  detail::require(source_.has_value(), "a socket without a poller cannot wait");
+  source_->poller().post_after_job({std::move(who), direction::output});
+}
+
 void socket_transport::finish() { ::shutdown(socket_.get(), SHUT_WR); }
 
 void socket_transport::reset_on_close() {

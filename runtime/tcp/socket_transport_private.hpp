@@ -22,13 +22,14 @@ class socket_transport final : public transport {
  public:
   static constexpr std::size_t max_read_bytes = std::size_t{64} * 1024;
 
-  /// The poller must outlive the transport. Without one, `wait` must not be called.
+  /// The poller must outlive the transport. Without one, the transport cannot wait.
   socket_transport(unique_fd socket, std::string peer, detail::io_poller* poller,
                    std::size_t read_bytes = max_read_bytes);
 
   status read(std::string& to) override;
   status write(std::string_view& bytes) override;
   void wait(direction of, std::shared_ptr<waiter> who) override;
+  void wait_for_handler(std::shared_ptr<waiter> who) override;
   void finish() override;
   void reset_on_close() override;
   bool is_delivered() override { return unacknowledged_bytes() == 0; }

@@ -35,6 +35,9 @@ class tls_transport final : public transport {
   void wait(direction of, std::shared_ptr<waiter> who) override {
     plain_->wait(of, std::move(who));
   }
+  void wait_for_handler(std::shared_ptr<waiter> who) override {
+    plain_->wait_for_handler(std::move(who));
+  }
   void reset_on_close() override { plain_->reset_on_close(); }
   bool is_delivered() override { return !has_unsent() && plain_->is_delivered(); }
   std::string peer_address() const override { return plain_->peer_address(); }

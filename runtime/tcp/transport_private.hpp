@@ -11,6 +11,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 /// The I/O behind TCP and HTTP connections: sockets in real time, and memory in virtual time.
 namespace coppice::tcp {
@@ -32,6 +33,10 @@ class transport {
   virtual status write(std::string_view& bytes) = 0;
   /// Calls `who` once, later and on any thread, unless the transport is destroyed first.
   virtual void wait(direction of, std::shared_ptr<waiter> who) = 0;
+  /// Like a wait for output that does not end before the running handler has returned or stalled.
+  virtual void wait_for_handler(std::shared_ptr<waiter> who) {
+    wait(direction::output, std::move(who));
+  }
   /// Ends the output.
   virtual void finish() = 0;
   /// The peer will see an error instead of the end of the stream.

@@ -25,6 +25,11 @@ struct counting_waiter final : coppice::detail::io_waiter {
   int calls = 0;
 };
 
+struct silent_workers final : coppice::detail::io_workers {
+  void on_task(std::size_t) override {}
+  bool defer(coppice::detail::io_task&) override { return false; }
+};
+
 struct polled_pair {
   polled_pair() {
     REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0);
@@ -43,7 +48,8 @@ struct polled_pair {
     return waiter->calls;
   }
 
-  io_poller poller{[](std::size_t) {}};
+  silent_workers workers;
+  io_poller poller{&workers};
   std::array<int, 2> ends{};
   std::optional<io_source> source;
   std::shared_ptr<counting_waiter> waiter = std::make_shared<counting_waiter>();
@@ -101,9 +107,9 @@ TEST_CASE_FIXTURE(polled_pair, "a poll leaves an interrupt to the worker that wa
 }
 
 TEST_CASE_FIXTURE(polled_pair, "a closed poller keeps no waiter") {
-  poller.post(waiter);
+  poller.post({waiter, io_event::posted});
   poller.close();
-  poller.post(waiter);
+  poller.post({waiter, io_event::posted});
   CHECK(waiter.use_count() == 1);
   CHECK(work() == 0);
 }

@@ -37,8 +37,10 @@ TEST_CASE("a worker that sockets have woken works alone for 0.2 ms") {
 
 TEST_CASE("after long handlers another worker polls at once, until they are short again") {
   socket_turns turns;
-  turns.on_woken(1, start);
-  turns.on_idle(start + 500us);
+  for (int i = 0; i < socket_turns::max_long_bursts; ++i) {
+    CHECK_FALSE(turns.on_woken(1, start + i * 1ms));
+    turns.on_idle(start + i * 1ms + 500us);
+  }
   CHECK(turns.on_woken(1, start + 1s));
   CHECK_FALSE(turns.works_alone(start + 1s));
   turns.on_polled(63);  // a long burst of short requests
