@@ -120,6 +120,7 @@ class scheduler final : public scheduler_base, private io_workers {
   std::size_t take_injected(std::array<caf::resumable*, 32>& into);
   std::unordered_map<cell*, cell_ptr> take_backlogs();
   void wake_one() noexcept;
+  void wake_all() noexcept;
   void wake_clock() noexcept {
     if (clock_asleep_.load(std::memory_order_seq_cst)) clock_parker_.wake();
   }

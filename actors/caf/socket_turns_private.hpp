@@ -70,10 +70,10 @@ class socket_supervision {
     std::uint64_t tasks_begun = 0;
   };
   struct actions {
-    bool request_poll = false, wake_worker = false, call_standby = false;
+    bool request_poll = false, wake_workers = false, call_standby = false;
   };
 
-  static constexpr std::chrono::milliseconds wake_worker_after{2}, call_standby_after{5};
+  static constexpr std::chrono::milliseconds wake_workers_after{2}, call_standby_after{5};
 
   actions on_tick(const sample& seen, time_point now) noexcept {
     if (!seen.has_tasks) stalled_since_.reset();
@@ -82,7 +82,7 @@ class socket_supervision {
     const auto unwatched = now - seen.unwatched_since.value_or(now);
     const auto neglected = std::max(unwatched, now - stalled_since_.value_or(now));
     return {.request_poll = unwatched >= socket_turns::short_burst,
-            .wake_worker = neglected >= wake_worker_after,
+            .wake_workers = neglected >= wake_workers_after,
             .call_standby = neglected >= call_standby_after};
   }
 

@@ -2,6 +2,9 @@
 // How the workers poll sockets, and how the clock thread makes sure that some thread does.
 #include <coppice/actors/caf/worker_private.hpp>
 
+#include <bit>
+#include <utility>
+
 namespace coppice::detail {
 
 std::shared_ptr<io_poller> io_poller::of(core& home) {
@@ -40,6 +43,11 @@ void scheduler::on_task(std::size_t waiting) {
   wake_clock();
 }
 
+void scheduler::wake_all() noexcept {
+  for (std::uint64_t woken = sleepers_.exchange(0); woken != 0; woken &= woken - 1)
+    workers_[static_cast<std::size_t>(std::countr_zero(woken))].load()->park.wake();
+}
+
 bool scheduler::are_sockets_attended() const noexcept {
   const io_poller* const sockets = poller();
   return !sockets || (polling_worker_.load() != 0 && !sockets->has_tasks());
@@ -54,7 +62,8 @@ void scheduler::look_after_sockets() {
   if (polling_worker_.load() == 0) seen.unwatched_since = sockets->polled_at();
   const auto due = socket_supervision_.on_tick(seen, std::chrono::steady_clock::now());
   if (due.request_poll) sockets->request_poll();
-  if (due.wake_worker) wake_one();
+  // Each woken worker may take a job that blocks it too, and one has to be left to poll.
+  if (due.wake_workers) wake_all();
   if (due.call_standby) sockets->call_standby();
 }
 
@@ -67,13 +76,21 @@ bool scheduler::worker::is_poll_due(const io_poller& sockets,
           now - sockets.polled_at() >= socket_turns::short_burst);
 }
 
-/// Between two jobs.
-void scheduler::worker::share_time_with(io_poller& sockets) {
+void scheduler::worker::run_deferred_tasks() {
   deferred.take_each([](io_task&& task) { task.who->on_ready(task.what); });
+}
+
+/// Between two slices. `has_job`: the worker holds a job that is in no queue.
+void scheduler::worker::share_time_with(io_poller& sockets, bool has_job) {
+  run_deferred_tasks();
+  // Without a job, the worker looks for those of other threads first, and then serves.
+  if (!has_job && queue.empty() && spawned.empty()) return;
   if (since_injected_ < injection_interval && !sockets.needs_worker()) return;
   const auto now = std::chrono::steady_clock::now();
-  if (turns_.may_serve(now) && (sockets.needs_worker() || is_poll_due(sockets, now)))
-    serve(sockets, now);
+  if (!turns_.may_serve(now) || !(sockets.needs_worker() || is_poll_due(sockets, now))) return;
+  // These have waited longer than the actors that the sockets will wake.
+  if (caf::resumable* const job = take_injected()) share(job);
+  serve(sockets, now);
 }
 
 void scheduler::worker::serve(io_poller& sockets, socket_turns::time_point begin) {
@@ -83,11 +100,13 @@ void scheduler::worker::serve(io_poller& sockets, socket_turns::time_point begin
   epoch.store((before + 1) | 1, std::memory_order_relaxed);
   if (is_poll_due(sockets, begin)) turns_.on_polled(sockets.poll());
   auto now = begin;
+  is_serving_ = true;
   for (int i = 0; i < max_tasks && now - begin < socket_turns::longest_turn; ++i) {
     if (!sockets.has_tasks() || !sockets.run_next()) break;
     now = std::chrono::steady_clock::now();
     if (sockets.has_tasks() && !turns_.works_alone(now)) owner_.wake_one();
   }
+  is_serving_ = false;
   epoch.store(before + 2, std::memory_order_relaxed);
   turns_.on_served(begin, now);
 }

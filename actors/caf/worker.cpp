@@ -52,7 +52,10 @@ result<void> scheduler::worker::begin() {
 }
 
 void scheduler::worker::exec_later(caf::resumable* job) {
-  if (caf::resumable* displaced = queue.put_next(job)) queue_displaced(displaced);
+  // From the slot, the actor of a fast peer would overtake the ring again and again.
+  if (is_serving_ && !queue.ring_empty()) [[unlikely]]
+    queue_displaced(job);
+  else if (caf::resumable* displaced = queue.put_next(job)) queue_displaced(displaced);
   if (owner_.clock_asleep_.load(std::memory_order_relaxed)) owner_.clock_parker_.wake();
 }
 
@@ -104,6 +107,7 @@ void scheduler::worker::on_backlog(cell& receiver) {
   const tick begin = owner_.home_.clock.now();
   while (!owner_.stopping_.load(std::memory_order_relaxed) && !abandoned.load()) {
     epoch.store(epoch.load(std::memory_order_relaxed) + 2, std::memory_order_relaxed);
+    run_deferred_tasks();
     if (!extra_.run_next()) return;
     since_injected_ += this_worker.handled;
     if (this_worker.after && !defers_end_of_slice(true)) finish_deferred_work();
@@ -116,11 +120,11 @@ void scheduler::worker::on_backlog(cell& receiver) {
   }
 }
 
-inline void scheduler::worker::check_sockets() {
+inline void scheduler::worker::check_sockets(bool has_job) {
   io_poller* const sockets = owner_.poller();
   if (sockets && (since_injected_ >= injection_interval || sockets->needs_worker() ||
                   !deferred.empty())) [[unlikely]]
-    share_time_with(*sockets);
+    share_time_with(*sockets, has_job);
 }
 
 inline void scheduler::worker::run_job(caf::resumable* job) {
@@ -136,7 +140,7 @@ inline void scheduler::worker::run_job(caf::resumable* job) {
     const bool has_round =
         extra_.is_active() &&
         extra_.after_regular_slice(has_work ? job : nullptr, owner_.home_.clock.now());
-    if (has_work && !has_round) check_sockets();
+    if (has_work && !has_round) check_sockets(true);
     // With no other work the job continues, and no other worker needs to be woken.
     const bool goes_on = has_work && !has_round && queue.empty() && spawned.empty() &&
                          !owner_.injected_count_.load(std::memory_order_relaxed) &&
@@ -204,7 +208,7 @@ void scheduler::worker::finish_deferred_work() {
 }
 
 inline caf::resumable* scheduler::worker::next() {
-  check_sockets();
+  check_sockets(false);
   if (since_injected_ >= injection_interval) {
     since_injected_ = 0;
     if (caf::resumable* job = take_injected()) return job;

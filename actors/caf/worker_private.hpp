@@ -71,9 +71,10 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   void share(caf::resumable* job);
   std::uint64_t bit() const noexcept { return std::uint64_t{1} << id_; }
 
-  [[gnu::always_inline]] inline void check_sockets();
+  [[gnu::always_inline]] inline void check_sockets(bool has_job);
   bool is_poll_due(const io_poller& sockets, socket_turns::time_point now) const noexcept;
-  void share_time_with(io_poller& sockets);
+  void run_deferred_tasks();
+  void share_time_with(io_poller& sockets, bool has_job);
   void serve(io_poller& sockets, socket_turns::time_point begin);
   io_poller* begin_polling();
   void end_polling(const io_poller& sockets, std::size_t tasks);
@@ -85,6 +86,7 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   search_budget search_budget_;
   early_wake early_wake_;
   socket_turns turns_;
+  bool is_serving_ = false;  ///< it runs the tasks of sockets
   thread_run_clock clock_;
   extra_slices extra_{*this};
   std::uint32_t unready_backlogs_ = 0;  ///< messages to a backlog whose receiver was in no queue

@@ -59,6 +59,7 @@ io_poller::io_poller(io_workers* workers)
   epoll_event wanted{EPOLLIN, {.u64 = interrupter_key}};
   if (::epoll_ctl(epoll_.number, EPOLL_CTL_ADD, interrupter_.number, &wanted) != 0)
     refuse_poller(errno);
+  if (!workers_) call_standby();
 }
 
 // ---- tasks --------------------------------------------------------------------------------------
@@ -78,7 +79,7 @@ std::size_t io_poller::enqueue(std::shared_ptr<io_waiter>& who, io_event what, b
 void io_poller::announce(std::size_t waiting) {
   if (waiting == 0) return;
   if (workers_) workers_->on_task(waiting);
-  else ring_standby();
+  if (is_neglected_.load()) ring_standby();
 }
 
 void io_poller::post(io_task task) {
@@ -112,11 +113,17 @@ void io_poller::close() {
   needs_.store(0);
 }
 
-std::size_t io_poller::collect(int timeout_ms) {
+std::size_t io_poller::collect_for_worker(int timeout_ms) {
   if (is_poll_requested()) needs_.fetch_and(tasks);
+  if (is_neglected_.load()) is_neglected_.store(false);
+  const std::size_t count = collect(timeout_ms);
+  polled_at_.store(std::chrono::steady_clock::now(), std::memory_order_relaxed);
+  return count;
+}
+
+std::size_t io_poller::collect(int timeout_ms) {
   std::array<epoll_event, io_batch_size> events;
   const int count = ::epoll_wait(epoll_.number, events.data(), io_batch_size, timeout_ms);
-  polled_at_.store(std::chrono::steady_clock::now(), std::memory_order_relaxed);
   if (count <= 0) return 0;
   const std::lock_guard lock{mutex_};
   const std::size_t before = ready_.size();
@@ -142,29 +149,24 @@ std::size_t io_poller::collect(int timeout_ms) {
 
 // ---- the standby thread -------------------------------------------------------------------------
 
-std::vector<int> io_poller::standby_descriptors() const {
-  if (workers_) return {standby_bell_.number};
-  return {standby_bell_.number, epoll_.number};
-}
-
 void io_poller::ring_standby() noexcept {
   if (!is_bell_ringing_.exchange(true)) ::eventfd_write(standby_bell_.number, 1);
 }
 
 void io_poller::call_standby() noexcept {
-  is_neglected_.store(true);
-  ring_standby();
+  if (!is_neglected_.exchange(true) || has_tasks()) ring_standby();
 }
 
-void io_poller::stand_by() {
+bool io_poller::stand_by() {
   reset_eventfd(standby_bell_.number);
   is_bell_ringing_.store(false);
-  if (is_neglected_.exchange(false) || !workers_) {
-    const bool has_more_events = poll() >= io_batch_size / 2;
+  if (is_neglected_.load()) {
+    collect(0);
     for (std::size_t i = 0; i < io_batch_size && run_next();) ++i;
-    if (has_more_events || has_tasks()) call_standby();
+    if (has_tasks()) ring_standby();
   }
   if (run_first(costly_)) ring_standby();
+  return is_neglected_.load();
 }
 
 // ---- sources ------------------------------------------------------------------------------------

@@ -68,12 +68,13 @@ class io_poller {
   /// Whether a task is ready, or `request_poll` has been called since the last poll.
   bool needs_worker() const noexcept { return needs_.load(std::memory_order_seq_cst) != 0; }
   /// Queues the tasks of the sockets that are ready, and returns their number.
-  std::size_t poll() { return collect(0); }
+  std::size_t poll() { return collect_for_worker(0); }
   /// The same, but waits for an event, or for a write to `interrupter`. One thread at a time.
-  std::size_t wait() { return collect(-1); }
+  std::size_t wait() { return collect_for_worker(-1); }
   int interrupter() const noexcept { return interrupter_.number; }
   /// False: no task was ready.
   bool run_next() { return run_first(ready_); }
+  /// By a worker.
   time_point polled_at() const noexcept { return polled_at_.load(std::memory_order_relaxed); }
 
   // For the clock thread, which watches the workers.
@@ -81,14 +82,15 @@ class io_poller {
   std::uint64_t tasks_begun() const noexcept { return begun_.load(std::memory_order_relaxed); }
   bool is_poll_requested() const noexcept { return (needs_.load() & poll_request) != 0; }
   void request_poll() noexcept { needs_.fetch_or(poll_request); }
-  /// Has the standby thread poll and run the tasks, until none is left.
+  /// Has the standby thread poll and run the tasks, until a worker polls again.
   void call_standby() noexcept;
 
   // For the standby thread.
-  /// The thread calls `stand_by` whenever one of these is readable.
-  std::vector<int> standby_descriptors() const;
-  /// Does a bounded amount of work.
-  void stand_by();
+  /// The thread calls `stand_by` whenever this is readable.
+  int standby_bell() const noexcept { return standby_bell_.number; }
+  /// Does a bounded amount of work. True: call it also when `epoll_set` is readable.
+  bool stand_by();
+  int epoll_set() const noexcept { return epoll_.number; }
 
  private:
   friend class io_source;
@@ -104,6 +106,7 @@ class io_poller {
   };
   enum need : std::uint8_t { tasks = 1, poll_request = 2 };
 
+  std::size_t collect_for_worker(int timeout_ms);
   std::size_t collect(int timeout_ms);
   /// With the lock. Returns the length of `ready_`, or 0 if no worker has to be called.
   std::size_t enqueue(std::shared_ptr<io_waiter>& who, io_event what, bool is_costly);
@@ -113,7 +116,8 @@ class io_poller {
 
   const descriptor epoll_, interrupter_, standby_bell_;
   io_workers* const workers_;
-  std::atomic<bool> is_bell_ringing_{false}, is_neglected_{false};
+  std::atomic<bool> is_bell_ringing_{false};
+  std::atomic<bool> is_neglected_{false};  ///< the standby thread does the workers' part
   /// Busy workers read this between any two jobs.
   alignas(64) std::atomic<std::uint8_t> needs_{0};
 

@@ -193,12 +193,13 @@ void server::implementation::close_all() {
 /// A listener's network thread serves other listeners too, so a slow call must not run there.
 void server::implementation::follow_up(std::function<void()> call) {
   if (owns_network) return call();
-  ++queued_follow_ups;
-  const auto task = [this, call = std::move(call)] {
+  // An exception ends the process here, where the crash report still shows who has thrown it.
+  const auto task = [this, call = std::move(call)]() noexcept {
     call();
     --queued_follow_ups;
   };
   const std::lock_guard lock{handling_mutex};
+  ++queued_follow_ups;
   try {
     // While calls wait on the network thread, a second thread would overlap with them.
     if (!handling && queued_follow_ups == 1) handling = start_handling_thread();

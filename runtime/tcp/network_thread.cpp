@@ -4,13 +4,11 @@
 #include <coppice/actors/caf/threads_private.hpp>
 #include <coppice/actors/detail/delivery.hpp>
 
-#include <fcntl.h>
 #include <pthread.h>
 
-#include <cerrno>
+#include <chrono>
 #include <csignal>
 #include <future>
-#include <system_error>
 #include <utility>
 
 #include <boost/asio/executor_work_guard.hpp>
@@ -34,27 +32,46 @@ void without_signals(const std::function<void()>& start) {
 
 network_thread::network_thread(detail::core* home)
     : poller_(home ? detail::io_poller::of(*home) : std::make_shared<detail::io_poller>()) {
-  for (const int descriptor : poller_->standby_descriptors()) {
-    const int copy = ::fcntl(descriptor, F_DUPFD_CLOEXEC, 0);
-    if (copy < 0)
-      throw bad_result{
-          error{errc::limit, "sockets cannot be polled: " + std::generic_category().message(errno) +
-                                 "; raise `ulimit -n` or LimitNOFILE"}};
-    watch(watched_.emplace_back(io_, copy));
-  }
-  without_signals([&] { detail::start_thread(thread_, [this, home] { run(home); }).value(); });
+  bell_.assign(poller_->standby_bell());
+  await_bell();
+  result<void> started;
+  without_signals([&] { started = detail::start_thread(thread_, [this, home] { run(home); }); });
+  if (!started) bell_.release();
+  started.value();
 }
 
-network_thread::~network_thread() { stop(); }
+network_thread::~network_thread() {
+  stop();
+  bell_.release();
+  epoll_set_.release();
+}
 
-void network_thread::watch(boost::asio::posix::stream_descriptor& readable) {
-  readable.async_wait(boost::asio::posix::stream_descriptor::wait_read,
-                      [this, &readable](const boost::system::error_code& failed) {
-                        if (failed) return;
-                        poller_->stand_by();
-                        if (woken_) woken_->hand_over();  // the next task may take long
-                        watch(readable);
-                      });
+void network_thread::await_bell() {
+  bell_.async_wait(boost::asio::posix::stream_descriptor::wait_read,
+                   [this](const boost::system::error_code& failed) {
+                     if (failed) return;
+                     stand_by();
+                     await_bell();
+                   });
+}
+
+void network_thread::stand_by() {
+  const bool keeps_polling = poller_->stand_by();
+  if (woken_) woken_->hand_over();  // the next task may take long
+  if (awaits_epoll_set_) return;
+  if (!keeps_polling) return void(epoll_set_.release());
+  boost::system::error_code refused;
+  if (!epoll_set_.is_open()) epoll_set_.assign(poller_->epoll_set(), refused);
+  if (refused) {  // the kernel lacks memory for the registration
+    std::this_thread::sleep_for(std::chrono::milliseconds{1});
+    return boost::asio::post(io_, [this] { stand_by(); });
+  }
+  awaits_epoll_set_ = true;
+  epoll_set_.async_wait(boost::asio::posix::stream_descriptor::wait_read,
+                        [this](const boost::system::error_code& failed) {
+                          awaits_epoll_set_ = false;
+                          if (!failed) stand_by();
+                        });
 }
 
 void network_thread::run(detail::core* home) {

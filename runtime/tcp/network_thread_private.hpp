@@ -4,7 +4,6 @@
 #include <coppice/actors/detail/io_poller_private.hpp>
 
 #include <functional>
-#include <list>
 #include <memory>
 #include <mutex>
 #include <thread>
@@ -45,11 +44,15 @@ class network_thread {
 
  private:
   void run(detail::core* home);
-  void watch(boost::asio::posix::stream_descriptor& readable);
+  void await_bell();
+  void stand_by();
 
   boost::asio::io_context io_{1};
   const std::shared_ptr<detail::io_poller> poller_;
-  std::list<boost::asio::posix::stream_descriptor> watched_;  ///< copies of the poller's
+  /// The poller owns both descriptors. The second is assigned only while it is needed, because
+  /// each of its events would wake the thread.
+  boost::asio::posix::stream_descriptor bell_{io_}, epoll_set_{io_};
+  bool awaits_epoll_set_ = false;
   detail::delivery* woken_ = nullptr;  ///< null without an actor system
   std::mutex stop_mutex_;
   std::thread thread_;

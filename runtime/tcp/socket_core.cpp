@@ -203,7 +203,8 @@ bool socket_core::write(std::string_view payload) {
     }
     const tick now = profile_->now();
     // Other writes leave at once, so that a backlog is not written to a connection that has failed.
-    is_gathering_ = !awaits_output_ && state_.may_gather() && is_in_frame_handler();
+    is_gathering_ =
+        !awaits_output_ && state_.has_more_input() && state_.may_gather() && is_in_frame_handler();
     if (is_gathering_ && !std::exchange(awaits_flush_, true))
       transport_->wait_for_handler(shared_from_this());
     state_.write(payload, now);

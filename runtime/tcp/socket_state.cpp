@@ -204,14 +204,14 @@ void socket_state::set_idle_timeout(tick ms, tick now) noexcept {
 void socket_state::write(std::string_view payload, tick now) {
   if (!has_output()) last_progress_ = now;
   // The replies to the other frames will probably be about as long as those frames.
-  if (unsent_.empty() && decoder_.buffered() > 0)
+  if (unsent_.empty() && has_more_input())
     unsent_.back().reserve(std::min(decoder_.buffered() + 2 * payload.size(), std::size_t{2'048}));
   rules_.frames.append_frame(unsent_.back(), payload);
 }
 
 bool socket_state::may_gather() const noexcept {
-  return decoder_.buffered() > 0 && reason_ == close_reason::none && can_write() &&
-         unsent_.size() < std::min(max_gathered_bytes, rules_.max_unsent_bytes / 2);
+  return (has_more_input() || is_frame_in_flight_) && reason_ == close_reason::none &&
+         can_write() && unsent_.size() < std::min(max_gathered_bytes, rules_.max_unsent_bytes / 2);
 }
 
 socket_state::room socket_state::output_room() const noexcept {

@@ -106,6 +106,7 @@ class socket_state {
   /// Whether the output is worth delaying, because the replies to further frames that have
   /// already arrived can leave in the same system call.
   bool may_gather() const noexcept;
+  bool has_more_input() const noexcept { return decoder_.buffered() > 0; }
   void half_close() noexcept { is_half_closing_ = true; }
   room output_room() const noexcept;
 

@@ -95,8 +95,11 @@ TEST_CASE_FIXTURE(polled_pair, "the standby thread polls only when the workers n
   poller.stand_by();
   CHECK(waiter->calls == 0);
   poller.call_standby();
-  poller.stand_by();
+  CHECK(poller.stand_by());
   CHECK(waiter->calls == 1);
+  CHECK(poller.stand_by());
+  poller.poll();
+  CHECK_FALSE(poller.stand_by());
 }
 
 TEST_CASE_FIXTURE(polled_pair, "a poll leaves an interrupt to the worker that waits") {

@@ -48,13 +48,14 @@ TEST_CASE("after long handlers another worker polls at once, until they are shor
   CHECK_FALSE(turns.on_woken(1, start + 2s));
 }
 
-TEST_CASE("unwatched sockets first get a busy worker, then an idle one, then the standby thread") {
+TEST_CASE(
+    "unwatched sockets first get a busy worker, then the idle ones, then the standby thread") {
   socket_supervision clock;
   const socket_supervision::sample unwatched{.unwatched_since = start};
   CHECK_FALSE(clock.on_tick(unwatched, start + 100us).request_poll);
   CHECK(clock.on_tick(unwatched, start + 1ms).request_poll);
-  CHECK_FALSE(clock.on_tick(unwatched, start + 1ms).wake_worker);
-  CHECK(clock.on_tick(unwatched, start + 2ms).wake_worker);
+  CHECK_FALSE(clock.on_tick(unwatched, start + 1ms).wake_workers);
+  CHECK(clock.on_tick(unwatched, start + 2ms).wake_workers);
   CHECK_FALSE(clock.on_tick(unwatched, start + 4ms).call_standby);
   CHECK(clock.on_tick(unwatched, start + 5ms).call_standby);
   CHECK_FALSE(clock.on_tick({}, start + 1h).request_poll);
@@ -66,10 +67,10 @@ TEST_CASE("tasks are neglected only while none of them begins") {
     return clock.on_tick({.unwatched_since = {}, .has_tasks = true, .tasks_begun = begun},
                          start + time);
   };
-  CHECK_FALSE(after(0ms, 0).wake_worker);
-  CHECK_FALSE(after(10ms, 1).wake_worker);
-  CHECK(after(12ms, 1).wake_worker);
+  CHECK_FALSE(after(0ms, 0).wake_workers);
+  CHECK_FALSE(after(10ms, 1).wake_workers);
+  CHECK(after(12ms, 1).wake_workers);
   CHECK(after(15ms, 1).call_standby);
   clock.on_tick({.unwatched_since = {}, .tasks_begun = 1}, start + 16ms);
-  CHECK_FALSE(after(1h, 1).wake_worker);
+  CHECK_FALSE(after(1h, 1).wake_workers);
 }

@@ -8,7 +8,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <array>
 #include <chrono>
+#include <cstdint>
 #include <cstdlib>
 #include <functional>
 #include <string>
@@ -61,6 +63,14 @@ class peer {
   void send_immediately() {
     const int on = 1;
     ::setsockopt(socket_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  }
+  /// How many segments with data have arrived.
+  std::uint32_t data_segments() const {
+    // Linux's `tcp_info` up to `tcpi_data_segs_in`, which glibc's declaration lacks.
+    std::array<std::uint32_t, 39> info{};
+    socklen_t size = sizeof info;
+    ::getsockopt(socket_, IPPROTO_TCP, TCP_INFO, info.data(), &size);
+    return info.back();
   }
   bool connected() const { return connected_; }
   bool send(std::string_view text, int flags = 0) {

@@ -21,12 +21,16 @@
 #include <atomic>
 #include <chrono>
 #include <csignal>
+#include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <future>
 #include <iterator>
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
+#include <utility>
 #include <vector>
 
 using namespace std::chrono_literals;
@@ -47,7 +51,7 @@ struct controls {
   }
 
   gate release;
-  std::atomic<int> blocked{0}, following_up{0}, followed_up{0};
+  std::atomic<int> blocked{0}, following_up{0}, followed_up{0}, counted_frames{0};
   std::atomic<bool> has_overlapped{false};
   std::shared_ptr<http::stream> news = std::make_shared<http::stream>();
 };
@@ -57,6 +61,11 @@ class line_echo : public coppice::actor<tcp::frame> {
   line_echo(controls* test, const tcp::accepted& a) : test_(*test), socket_(a.socket) {}
   void on(const tcp::frame& f) {
     if (f.bytes == "block") test_.block();
+    if (f.bytes.starts_with("count")) {
+      std::this_thread::sleep_for(500us);  // so that the peer is faster
+      ++test_.counted_frames;
+      return;
+    }
     socket_.write(f.bytes);
   }
 
@@ -91,6 +100,21 @@ class spinner : public coppice::actor<spin> {
  public:
   void started() { send(self(), spin{}); }
   void on(const spin&) { send(self(), spin{}); }
+};
+
+/// Makes many actors ready at once, on its own worker.
+class crowd : public coppice::actor<spin> {
+ public:
+  crowd(std::vector<coppice::ref<spin>> members, std::function<void()> on_spin)
+      : members_(std::move(members)), on_spin_(std::move(on_spin)) {}
+  void on(const spin&) {
+    on_spin_();
+    for (const coppice::ref<spin>& member : members_) send(member, spin{});
+  }
+
+ private:
+  std::vector<coppice::ref<spin>> members_;
+  std::function<void()> on_spin_;
 };
 
 std::string get(const std::string& path) { return "GET " + path + " HTTP/1.1\r\nHost: x\r\n\r\n"; }
@@ -183,6 +207,17 @@ TEST_CASE("a gathered reply leaves although the next frame's handler blocks") {
   }
 }
 
+TEST_CASE("the replies to the frames of one read leave in one segment") {
+  two_listeners service{1};
+  peer client{service.tcp_address};
+  // A preemption of the worker can split a batch, so one whole batch suffices.
+  CHECK(eventually([&] {
+    client.forget();
+    const std::uint32_t before = client.data_segments();
+    return echoes(client, "a\nb\nc\nd") && client.data_segments() == before + 1;
+  }));
+}
+
 TEST_CASE("sockets are served although no worker is ever idle") {
   for (const int spinners : {1, 8}) {
     two_listeners service{1};
@@ -193,6 +228,36 @@ TEST_CASE("sockets are served although no worker is ever idle") {
       REQUIRE(serves(browser, '/' + std::to_string(i)));
     }
   }
+}
+
+TEST_CASE("a fast peer's actor takes its turn behind the other ready actors") {
+  constexpr int members = 20;
+  std::atomic<int> first{0}, last{0}, finished{0};
+  two_listeners service{1};
+  const std::atomic<int>& frames = service.test.counted_frames;
+  std::vector<coppice::ref<spin>> all;
+  all.reserve(members);
+  for (int i = 0; i < members; ++i)
+    all.emplace_back(service.home.spawn<crowd>({.id = std::to_string(i)},
+                                               std::vector<coppice::ref<spin>>{}, [&] {
+                                                 last = frames.load();
+                                                 ++finished;
+                                               }));
+  const auto leader =
+      service.home.spawn<crowd>({.id = "leader"}, all, [&] { first = frames.load(); });
+  std::atomic<bool> is_over{false};
+  const std::future<void> flood = std::async(std::launch::async, [&] {
+    peer fast{service.tcp_address};
+    const std::string frame = "count" + std::string(60'000, '.') + '\n';  // about one in each read
+    for (int i = 0; i < 100'000 && !is_over && fast.send(frame);) ++i;
+  });
+  CHECK(eventually([&] { return frames > 10; }));
+  for (int round = 1; round <= 10; ++round) {
+    coppice::outside{service.home}.send(leader, spin{});
+    CHECK(eventually([&] { return finished == round * members; }));
+    CHECK(last - first <= 4 * members);
+  }
+  is_over = true;
 }
 
 TEST_CASE("while all workers block, a listener keeps its deadlines, refuses, and streams") {
