@@ -58,6 +58,8 @@ add_library(thread_delays MODULE EXCLUDE_FROM_ALL delays/thread_delays.cpp)
 target_compile_options(thread_delays PRIVATE -O2)
 # `./dev check release:tsan` preloads this one into the tests with sockets.
 add_library(four_processors MODULE EXCLUDE_FROM_ALL delays/four_processors.cpp)
+target_compile_options(four_processors PRIVATE -fno-sanitize=all)  # ctest loads it too
+target_link_options(four_processors PRIVATE -fno-sanitize=all)
 
 function(real_time_tests)
   set_property(TEST ${ARGN} APPEND PROPERTY LABELS real_time)
