@@ -2,21 +2,28 @@
 #include <coppice/runtime/http/detail/request_traits.hpp>
 
 #include <coppice/runtime/http/http.hpp>
-#include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
+
+#include <string_view>
 
 namespace coppice::detail {
 
 request_traits request_traits::of(const http::request& asked) {
-  request_traits traits{std::string{http::header_in(asked, "origin")}};
-  if (asked.method == "OPTIONS") {
-    traits.preflight_method = http::header_in(asked, "access-control-request-method");
-    traits.preflight_headers = http::header_in(asked, "access-control-request-headers");
+  using namespace std::string_view_literals;
+  request_traits traits;
+  const bool is_options = asked.method == "OPTIONS"sv;
+  for (const auto& [name, value] : asked.headers) {
+    if (name == "origin"sv) traits.origin = value;
+    else if (name == "authorization"sv)
+      traits.has_bearer_token = !http::bearer_token(value).empty();
+    else if (is_options && name == "access-control-request-method"sv)
+      traits.preflight_method = value;
+    else if (is_options && name == "access-control-request-headers"sv)
+      traits.preflight_headers = value;
   }
-  traits.is_event_source = asked.accept == "text/event-stream" && asked.method == "GET";
-  // RFC 6750, 2.1 and 2.3.
-  traits.has_bearer_token = !http::bearer_token(http::header_in(asked, "authorization")).empty() ||
-                            asked.query.contains("access_token");
+  traits.is_event_source = asked.accept == "text/event-stream"sv && asked.method == "GET"sv;
+  // RFC 6750, 2.3.
+  if (!asked.query.empty() && asked.query.contains("access_token")) traits.has_bearer_token = true;
   return traits;
 }
 

@@ -20,6 +20,8 @@ int hex_digit(char c) noexcept {
 
 /// Nothing: a bad escape, a control character, or no UTF-8. `lenient` accepts all three.
 std::optional<std::string> decode(std::string_view text, bool plus_is_space, bool lenient = false) {
+  const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '%' && c != '+'; };
+  if (std::all_of(text.begin(), text.end(), is_plain)) return std::string{text};
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
     char c = text[i];

@@ -131,8 +131,10 @@ bool poller::stand_by(shared& with, std::size_t mine) {
     if (with.holder.load(std::memory_order_acquire) == mine) return true;
     if (is_quiet) {
       with.watched.store(false, std::memory_order_seq_cst);
-      if (with.runs.load(std::memory_order_seq_cst) == seen)
+      if (with.runs.load(std::memory_order_seq_cst) == seen) {
         with.changed.wait(lock, [&] { return with.over || with.watched.load(); });
+        seen = with.runs.load(std::memory_order_acquire);  // one look suffices for a single run
+      }
     }
     with.changed.wait_for(lock, look_every);
     const std::uint64_t now = with.runs.load(std::memory_order_acquire);
