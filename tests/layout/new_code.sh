@@ -4,7 +4,8 @@
 # Renamed files and blocks that were moved unchanged do not count as changed, nor do lines that no
 # enabled check reports on: comments, blank lines and includes of our headers. The static analyzer is
 # left to `./dev check tidy`. BUILD is a directory configured with the preset `lint`.
-# new_code.sh --list: prints the C++ files that were added, moved or changed in any line.
+# new_code.sh --list: prints the C++ files that were added or changed. A move, a comment and the
+# folder of an included header are no change.
 #
 # The base of the comparison is the commit COPPICE_LINT_BASE. By default it precedes all commits of
 # the four hours before the latest change, so the result does not depend on when CI runs.
@@ -41,6 +42,22 @@ changed_lines() {
     /^\+/ { if (added) print file, line; ++line }'
 }
 
+# Reads a source, and prints the names of the headers that it includes, and then its other tokens.
+essence() {
+  local text include='^\s*#\s*include\b'
+  text=$("${CXX:-g++}" -w -x c++ -std=c++20 -fpreprocessed -dD -E -P - 2>&1)
+  grep "$include" <<<"$text" | sed 's,[<"].*/,<,' | sort
+  grep -v "$include" <<<"$text" | tr -s '[:space:]' ' '
+}
+changed_files() {
+  local how old new
+  git diff --name-status --find-renames --diff-filter=d "$base" -- "${code[@]}" |
+    while IFS=$'\t' read -r how old new; do
+      new=${new:-$old}
+      [[ $how != A && $(git show "$base:$old" | essence) == "$(essence <"$new")" ]] || echo "$new"
+    done
+}
+
 base=${COPPICE_LINT_BASE:-$(default_base)}
 if ! git rev-parse --quiet --verify "$base^{tree}" >/dev/null; then
   echo "error: the base '$base' is not a commit of this repository; set COPPICE_LINT_BASE"
@@ -53,7 +70,7 @@ export GIT_INDEX_FILE=$index
 git add --intent-to-add . || exit 2  # untracked files are new, too
 
 if [ "$build" = --list ]; then
-  git diff --name-only --diff-filter=d "$base" -- "${code[@]}"
+  changed_files
   exit
 fi
 changes=$(changed_lines) || exit 2

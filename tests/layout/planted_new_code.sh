@@ -179,4 +179,27 @@ commit 2001-04-01T00:00:00Z
 check clean "only an earlier series is wrong"
 COPPICE_LINT_BASE=$first check 'new.cpp:1:.*nullptr' "an explicit base includes that series"
 COPPICE_LINT_BASE=unknown check 'is not a commit' "the explicit base does not exist"
+
+listed() {  # listed FILES WHAT: the sources that are compiled by themselves
+  output=$(tests/layout/new_code.sh --list 2>&1)
+  discard
+  [ "$output" = "$1" ] && return
+  printf '%s: expected "%s" in the list\n%s\n' "$2" "$1" "$output"
+  failed=1
+}
+printf '#include <x/a.hpp>\n#include <x/b.hpp>\n// One.\nconst char* text = "// one";\n' >a.cpp
+seq -f 'int function_%g();' 9 >>a.cpp
+commit 2001-05-01T00:00:00Z
+mv a.cpp moved.cpp
+listed '' "a source is moved"
+sed -i 's,// One.,/// Two.\n/// Three.,' a.cpp
+listed '' "a comment changes"
+sed -i '1d; s,x/b.hpp>,&\n#include <x/y/a.hpp>,' a.cpp
+listed '' "an included header moves"
+sed -i 1d a.cpp
+listed a.cpp "an include is removed"
+sed -i '1i #include <x/c.hpp>' a.cpp
+listed a.cpp "an include is added"
+sed 's,// one,// two,' a.cpp >moved.cpp && rm a.cpp
+listed moved.cpp "a moved source changes in a string"
 exit $failed
