@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # The parts of `./dev check`: sourced after phases.sh. A part is named PHASE or PHASE:PART, and
 # takes less than 30 minutes on two cores if the parts before it in its phase have run.
-# shellcheck disable=SC2154 # installed_targets
+# shellcheck disable=SC2154 # installed_targets, all_seeds, ci_seeds
 
 release_parts=(release:{package,consumers,upgrade,faults,servers,tsan,tsan-install,seeds,debian13})
 slices=8
@@ -197,7 +197,8 @@ run_part() {
     headers) compiles gcc-asan all_verify_interface_header_sets ;;
     lint) linted ;;
     tidy:*) step tidy_slice "$part" ;;
-    release:seeds | seeds) simulate 500 1 ;;
+    release:seeds) play_seeds $((all_seeds - ci_seeds)) $((ci_seeds + 1)) ;;
+    seeds) play_seeds "$all_seeds" 1 ;;
     smoke) smoke_tests ;;
     browser) browser_test ;;
     upgrade:build) step build_upgrades ;;
@@ -225,4 +226,27 @@ run_part() {
     real-time:*) real_time_round ;;
     delays) delayed_threads ;;
   esac
+}
+
+record_parts() {  # record_parts PART...
+  local part
+  for part; do recorded "$part" phase "$part" run_part "$part"; done
+}
+# Seeds only compute, so they use the cores while the other parts wait.
+run_parts() {  # run_parts PART...
+  local part seeds=() others=()
+  for part; do
+    if [[ $part =~ ^(release:)?seeds$ ]]; then seeds+=("$part"); else others+=("$part"); fi
+  done
+  if [ ${#seeds[@]} -gt 0 ] && ! build_simulator; then
+    for part in "${seeds[@]}"; do recorded "$part" need false; done
+    seeds=()
+  fi
+  if [ ${#seeds[@]} -eq 0 ] || [ ${#others[@]} -eq 0 ]; then
+    record_parts "${seeds[@]}" "${others[@]}"
+    return
+  fi
+  start seeds when_idle all_pass record_parts "${seeds[@]}"
+  record_parts "${others[@]}"
+  phase "the rest of the seeds" collect seeds
 }

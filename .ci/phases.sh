@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # The phases of `./dev test` and `./dev ci`: sourced after running.sh, seeds.sh and install.sh.
 # No build runs beside tests, because its disk writes delay the tests that use real time.
-# shellcheck disable=SC2154 # installed_targets
+# shellcheck disable=SC2154 # installed_targets, ci_seeds
 
 sources() { git ls-files -co --exclude-standard -- "$@"; }
 formatted() {
@@ -30,10 +30,13 @@ new_code_alone() {
   configure gcc-asan && files=$(tests/layout/new_code.sh --list) &&
     cmake/fast_allocator.sh tests/layout/compile_alone.py build/gcc-asan <<<"$files"
 }
-linted() {
-  styled
+new_code_linted() {
   step new_code_tidy
   step new_code_alone
+}
+linted() {
+  styled
+  new_code_linted
 }
 
 # The labels that no form of `./dev test` runs, and those that only a pattern selects.
@@ -90,16 +93,10 @@ smoke_tests() {
     suite asan --parallel 5 --label-regex '^smoke$'
 }
 browser_test() {
-  need cmake/packages.sh browser && need build asan browser_service &&
+  need cmake/packages.sh browser docs && need build asan browser_service &&
     suite asan --label-regex '^browser$'
 }
 
-# These checks only compute, so they use the cores while the tests of CI wait.
-background_checks() {
-  step new_code_tidy
-  step new_code_alone
-  simulate 150 1
-}
 # Debian has no Helm. Without it, the test of the chart reports a skip.
 provide_helm() {
   PATH=$PATH:$PWD/build/helm/bin
@@ -107,17 +104,43 @@ provide_helm() {
     timeout 300 micromamba create --yes --quiet --prefix "$PWD/build/helm" --override-channels \
       -c conda-forge kubernetes-helm=4
 }
-ci_phases() {
-  provide_helm
-  phase "clang-format, shellcheck" styled
-  phase "./dev test" deterministic
-  phase "the other tests without sanitizers" unsanitized
-  phase "the optimised simulations" need build test simulator
-  start background when_idle all_pass background_checks
-  phase "ASan and UBSan, clang" sanitized
-  phase "etcd, PostgreSQL, RabbitMQ, Prometheus" smoke_tests
-  phase "tests in Chromium" browser_test
-  phase "g++" shipped
-  phase "ThreadSanitizer, clang" concurrent
-  phase "the rest of clang-tidy, changed sources with g++, and simulations" collect background
+
+# shellcheck disable=SC2034 # ./dev uses it
+ci_phases=(style test unsanitized asan smoke browser gcc tsan lint seeds)
+run_ci_phase() {
+  case $1 in
+    style) styled ;;
+    test) deterministic ;;
+    unsanitized) provide_helm; unsanitized ;;
+    asan) sanitized ;;
+    smoke) smoke_tests ;;
+    browser) browser_test ;;
+    gcc) shipped ;;
+    tsan) concurrent ;;
+    lint) new_code_linted ;;
+    seeds) play_seeds "$ci_seeds" 1 ;;
+  esac
+}
+record_ci_phase() { recorded "ci:$1" phase "$1" run_ci_phase "$1"; }
+run_ci_phases() {  # run_ci_phases PHASE...
+  local name
+  for name; do
+    if [ "$name" != seeds ] || build_simulator; then
+      record_ci_phase "$name"
+    else
+      recorded ci:seeds need false
+    fi
+  done
+}
+background_phases() {
+  record_ci_phase lint
+  record_ci_phase seeds
+}
+# The phases `lint` and `seeds` only compute, so they use the cores while the tests of CI wait.
+whole_ci() {
+  run_ci_phases style test unsanitized
+  phase "the optimised simulations" build_simulator
+  start background when_idle all_pass background_phases
+  run_ci_phases asan smoke browser gcc tsan
+  phase "the rest of lint and seeds" collect background
 }

@@ -5,32 +5,49 @@
 # The names of the test files that take their seeds from the environment.
 simulations() { grep -l '"seeds.hpp"' tests/simulation/*_test.cpp | xargs -r basename -s .cpp; }
 seeds_preset="test"
-play_seeds() {  # play_seeds NAME COUNT FIRST
-  local log=build/$seeds_preset/$1.$3.log begin=$SECONDS code
-  # The timeout only ends a simulation that hangs. In CI, a simulation also waits for builds.
-  env -u COPPICE_SEED COPPICE_SEEDS="$2" COPPICE_FIRST_SEED="$3" \
-    timeout --foreground $((1200 + 5 * $2)) cmake/fast_allocator.sh \
-    "build/$seeds_preset/tests/simulator" --source-file="*/$1.cpp" >"$log" 2>&1
+# shellcheck disable=SC2034 # phases.sh and checks.sh use them
+ci_seeds=150 all_seeds=500
+play_cases() {  # play_cases NAME FILTER COUNT FIRST
+  local log=build/$seeds_preset/$1.$4.log begin=$SECONDS code cases="seeds $4 to $(($4 + $3 - 1))"
+  [ "$3" -gt 0 ] || cases="cases without seeds"
+  # The limits only end a simulation that hangs. One that runs `when_idle` may wait for a long time.
+  env -u COPPICE_SEED COPPICE_SEEDS="$3" COPPICE_FIRST_SEED="$4" \
+    timeout --foreground $((14400 + 5 * $3)) prlimit --cpu=$((1200 + 5 * $3)) \
+    cmake/fast_allocator.sh "build/$seeds_preset/tests/simulator" --source-file="*/$1.cpp" "$2" \
+    >"$log" 2>&1
   code=$?
-  echo "$1, seeds $3 to $(($3 + $2 - 1)): exit code $code after $((SECONDS - begin)) s"
+  echo "$1, $cases: exit code $code after $((SECONDS - begin)) s"
   [ $code -ne 0 ] || return 0
   tail -n 60 "$log"
   echo "The whole output is in $log. To replay a seed: ./dev replay SEED $1"
   return $code
 }
-simulate() {  # simulate COUNT FIRST: each core plays an equal share of each simulation
-  local share=$((($1 - 1) / $(nproc) + 1)) end=$(($2 + $1)) names name from
-  need build "$seeds_preset" simulator || return
+has_unseeded_cases() {  # has_unseeded_cases NAME
+  ! "build/$seeds_preset/tests/simulator" --source-file="*/$1.cpp" --test-suite-exclude=seeded \
+    --count | grep -q 'filters: 0$'
+}
+build_simulator() { need build "$seeds_preset" simulator; }
+# Each core plays an equal share of each simulation's seeds. The other cases of its file run once.
+play_seeds() {  # play_seeds COUNT FIRST
+  local share=$((($1 - 1) / $(nproc) + 1)) end=$(($2 + $1)) names name from jobs job
   names=$(simulations)
   need test -n "$names" || return
   echo "Playing $1 seeds from $2; to repeat: ./dev simulate $1 $2"
   for name in $names; do
+    jobs=()
     for ((from = $2; from < end; from += share)); do
-      start "$name.$from" play_seeds "$name" $((end - from < share ? end - from : share)) $from
+      jobs+=("$name.$from")
+      start "${jobs[-1]}" play_cases "$name" --test-suite=seeded \
+        $((end - from < share ? end - from : share)) $from
     done
-    for ((from = $2; from < end; from += share)); do collect "$name.$from"; done
+    if has_unseeded_cases "$name"; then
+      jobs+=("$name.unseeded")
+      start "${jobs[-1]}" play_cases "$name" --test-suite-exclude=seeded 0 0
+    fi
+    for job in "${jobs[@]}"; do collect "$job"; done
   done
 }
+simulate() { build_simulator && play_seeds "$@"; }  # simulate COUNT FIRST
 coverage_report() {
   local folder=build/coverage
   llvm-profdata merge -sparse "$folder"/profiles/*.profraw -o "$folder/all.profdata" &&

@@ -87,6 +87,21 @@ add_library(released_names OBJECT upgrade/released_names.cpp upgrade/released_na
 set_target_properties(released_names PROPERTIES UNITY_BUILD OFF)
 target_link_libraries(released_names PRIVATE coppice_runtime_testing)
 
+# The seeded simulations again, for `./dev simulate`. Optimising them pays off only over many seeds.
+coppice_header_set(optimised_tests PROGRAM ${test_headers} LINKS coppice_runtime doctest::doctest
+                   OPTIONS -O1)
+test_program(simulator optimised coppice_runtime_testing)
+get_target_property(simulation_sources test_simulation SOURCES)
+foreach(source IN LISTS simulation_sources)
+  file(STRINGS ${source} is_seeded REGEX "\"seeds.hpp\"" LIMIT_COUNT 1)
+  if(is_seeded OR NOT source MATCHES "_test.cpp$")
+    target_sources(simulator PRIVATE ${source})
+  endif()
+endforeach()
+target_include_directories(simulator PRIVATE simulation)
+target_compile_options(simulator PRIVATE -O1)
+set_target_properties(simulator PROPERTIES EXCLUDE_FROM_ALL ON EXPORT_COMPILE_COMMANDS OFF)
+
 # g++ warns about types from anonymous namespaces in included files, so only clang builds batches.
 if("$CACHE{CMAKE_UNITY_BUILD}" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   include(batches.cmake)
@@ -105,16 +120,6 @@ if(NOT COPPICE_SANITIZE)
     add_dependencies(deterministic_tests shared_${layer})
   endforeach()
 endif()
-
-# The simulations again, for `./dev simulate`. Optimising them pays off only over many seeds.
-coppice_header_set(optimised_tests PROGRAM ${test_headers} LINKS coppice_runtime doctest::doctest
-                   OPTIONS -O1)
-test_program(simulator optimised coppice_runtime_testing)
-get_target_property(simulation_sources test_simulation SOURCES)
-target_sources(simulator PRIVATE ${simulation_sources})
-target_include_directories(simulator PRIVATE simulation)
-target_compile_options(simulator PRIVATE -O1)
-set_target_properties(simulator PROPERTIES EXCLUDE_FROM_ALL ON EXPORT_COMPILE_COMMANDS OFF)
 
 # The tests against real servers are built only when one is run.
 set_target_properties(test_engines PROPERTIES EXCLUDE_FROM_ALL ON)

@@ -26,6 +26,13 @@ function(batch layer first)
   set_source_files_properties(${output} PROPERTIES
                               INCLUDE_DIRECTORIES ${CMAKE_CURRENT_SOURCE_DIR}/${layer})
   target_sources(${program} PRIVATE ${output})
+  get_target_property(seeded simulator SOURCES)
+  foreach(source IN LISTS sources)
+    if(source IN_LIST seeded)
+      target_sources(simulator PRIVATE ${output})
+      break()
+    endif()
+  endforeach()
 endfunction()
 
 batch(actors executor lane metric_registry pool processors rate_limit result run_queue slab
@@ -104,10 +111,12 @@ batch(routes from_json enum_names enum_builds with_state openapi)
 
 batch(process external faults isolated)
 
-batch(simulation away failure_kind group group_chaos group_troubles keyed keyed_chaos late_commit
-      overlap singleton_start single_chaos store_batching deferral_chaos)
-batch(simulation actor_log clocks event_stream mixed_builds modes outbox overload overload_chaos
-      queue_chaos scaling simulation contested_queue quarantine announcement delayed_work held_work
+# The program `simulator` compiles a whole batch if one of its files plays seeds.
+batch(simulation group_chaos keyed_chaos single_chaos deferral_chaos overload_chaos queue_chaos
+      scaling simulation)
+batch(simulation away failure_kind group group_troubles keyed late_commit overlap singleton_start
+      store_batching actor_log clocks event_stream mixed_builds)
+batch(simulation modes outbox overload contested_queue quarantine announcement delayed_work held_work
       new_build contested_key replaced_process established_children)
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model)
 batch(simulation follow remote_room collector)

@@ -539,7 +539,8 @@ bool finds_loss(planted_fault::rule off, build first, build second) {
 
 }  // namespace
 
-TEST_CASE("stored messages are neither misread nor lost by a build whose event differs") {
+TEST_CASE("stored messages are neither misread nor lost by a build whose event differs" *
+          seeds::suite()) {
   const seeds all{8, 2'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     CAPTURE(seed);

@@ -80,7 +80,8 @@ bool loses_young_tombstone(std::uint64_t seed) {
 
 }  // namespace
 
-TEST_CASE("background jobs delete and rewrite only what they may, while the keys change") {
+TEST_CASE("background jobs delete and rewrite only what they may, while the keys change" *
+          seeds::suite()) {
   const seeds all{6, 500};
   std::map<std::string, std::size_t> reasons;
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {

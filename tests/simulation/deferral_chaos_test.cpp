@@ -120,7 +120,8 @@ int wrong_orders(std::uint64_t seed) {
 
 }  // namespace
 
-TEST_CASE("a deferred request is applied once, whatever its route, its repeats and the faults") {
+TEST_CASE("a deferred request is applied once, whatever its route, its repeats and the faults" *
+          seeds::suite()) {
   const seeds all{2, 500};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     CAPTURE(seed);

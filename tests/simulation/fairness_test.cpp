@@ -360,7 +360,8 @@ bool finds_starvation(planted_fault::rule off, bool (*relevant)(const scenario&)
 
 }  // namespace
 
-TEST_CASE("work for a healthy receiver finishes within a bound, whatever the others do") {
+TEST_CASE("work for a healthy receiver finishes within a bound, whatever the others do" *
+          seeds::suite()) {
   const seeds all{8, 2'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     CAPTURE(seed);

@@ -114,7 +114,7 @@ bool is_needed(bool detail::fault_switches::*rule, int totals::*broken,
 
 }  // namespace
 
-TEST_CASE("whatever befalls one node at a time, groups keep what they promise") {
+TEST_CASE("whatever befalls one node at a time, groups keep what they promise" * seeds::suite()) {
   const seeds all{4, 500};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     const totals t = play(seed);
@@ -134,7 +134,8 @@ TEST_CASE("without taking back what a silent node has, asks fail that need not")
   CHECK(is_needed(&detail::fault_switches::fail_over_from_silent, &totals::failed));
 }
 
-TEST_CASE("a node that is restarted in order costs nobody an answer, whatever was asked") {
+TEST_CASE("a node that is restarted in order costs nobody an answer, whatever was asked" *
+          seeds::suite()) {
   const seeds all{4, 500};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     const totals t = play(seed, troubles::restarts);

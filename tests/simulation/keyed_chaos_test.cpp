@@ -147,7 +147,8 @@ bool is_needed(bool detail::fault_switches::*rule, int totals::*broken) {
 
 }  // namespace
 
-TEST_CASE("whatever befalls nodes and store, each confirmed change is there once and in order") {
+TEST_CASE("whatever befalls nodes and store, each confirmed change is there once and in order" *
+          seeds::suite()) {
   const seeds all{4, 1'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     const totals t = play(seed);

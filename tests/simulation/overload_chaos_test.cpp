@@ -346,7 +346,8 @@ class overload_run {
 
 }  // namespace
 
-TEST_CASE("under overload and faults no refused request is executed, and the service recovers") {
+TEST_CASE("under overload and faults no refused request is executed, and the service recovers" *
+          seeds::suite()) {
   constexpr std::uint64_t seeds_for_coverage = 7;
   const seeds all{seeds_for_coverage, 2'000};
   coverage seen;

@@ -92,7 +92,8 @@ void play(std::uint64_t seed, const setup& with, double load, bool is_ramp, requ
   }));
 }
 
-TEST_CASE("an overloaded receiver answers at its capacity in every window of two deadlines") {
+TEST_CASE("an overloaded receiver answers at its capacity in every window of two deadlines" *
+          seeds::suite()) {
   const std::vector<setup> all = setups();
   const seeds played{4, 4 * loads.size() * all.size()};
   for (std::uint64_t seed = played.first; seed < played.end; ++seed) {

@@ -316,7 +316,8 @@ poison_outcome play_poison() {
 
 }  // namespace
 
-TEST_CASE("whatever befalls nodes and store, each event is handled once, in its key's order") {
+TEST_CASE("whatever befalls nodes and store, each event is handled once, in its key's order" *
+          seeds::suite()) {
   const seeds all{2, 1'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     const bool has_operator = seed % 2 == 0;

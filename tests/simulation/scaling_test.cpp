@@ -102,7 +102,8 @@ struct elastic {
 
 }  // namespace
 
-TEST_CASE("nodes that start and stop under load fail no request and lose no message") {
+TEST_CASE("nodes that start and stop under load fail no request and lose no message" *
+          seeds::suite()) {
   const seeds all{3, 300};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     CAPTURE(seed);

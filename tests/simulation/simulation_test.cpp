@@ -264,7 +264,7 @@ class world {
 
 }  // namespace
 
-TEST_CASE("a cluster keeps its promises through all that can happen to it") {
+TEST_CASE("a cluster keeps its promises through all that can happen to it" * seeds::suite()) {
   const seeds all{5, 1'000};
   std::function<void(const std::string&)> aloud;
   if (seeds::replaying()) aloud = [](const std::string& line) { std::puts(line.c_str()); };

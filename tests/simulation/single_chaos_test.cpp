@@ -116,7 +116,7 @@ outcome play(std::uint64_t seed) {
 
 }  // namespace
 
-TEST_CASE("whatever happens, the turns of a single are never those of two") {
+TEST_CASE("whatever happens, the turns of a single are never those of two" * seeds::suite()) {
   const seeds all{2, 500};
   int takeovers = 0;
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {

@@ -89,7 +89,8 @@ bool finds(planted_fault::rule off, violation_kind expected, std::uint64_t likel
 
 }  // namespace
 
-TEST_CASE("every generated topology keeps its guarantees and recovers from faults") {
+TEST_CASE("every generated topology keeps its guarantees and recovers from faults" *
+          seeds::suite()) {
   const seeds all{12, 2'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     CAPTURE(seed);
@@ -100,7 +101,7 @@ TEST_CASE("every generated topology keeps its guarantees and recovers from fault
   }
 }
 
-TEST_CASE("in every generated environment, each activity has exactly one result") {
+TEST_CASE("in every generated environment, each activity has exactly one result" * seeds::suite()) {
   const seeds all{12, 2'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     CAPTURE(seed);
@@ -119,7 +120,8 @@ TEST_CASE("without deduplication, the caller of an activity commits a second res
   CHECK(some_seed_fails_without(&detail::fault_switches::deduplicate_deliveries, fails, 9));
 }
 
-TEST_CASE("in every generated environment with shards, each transfer is applied once") {
+TEST_CASE("in every generated environment with shards, each transfer is applied once" *
+          seeds::suite()) {
   const seeds all{12, 2'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     CAPTURE(seed);
@@ -143,7 +145,7 @@ TEST_CASE("without one of the rules of adoption, a transfer is lost or repeated"
   CHECK(some_seed_fails_without(&fault_switches::forget_after_delete, fails, 6));
 }
 
-TEST_CASE("what is acknowledged after a shard has lost commits is applied once") {
+TEST_CASE("what is acknowledged after a shard has lost commits is applied once" * seeds::suite()) {
   const seeds all{12, 2'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     const plan p = generator::generate(seed);
@@ -153,7 +155,8 @@ TEST_CASE("what is acknowledged after a shard has lost commits is applied once")
   }
 }
 
-TEST_CASE("a node that alone has lost a shard delays only its own consumers on that shard") {
+TEST_CASE("a node that alone has lost a shard delays only its own consumers on that shard" *
+          seeds::suite()) {
   const seeds all{12, 2'000};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     const plan p = generator::generate(seed);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <doctest/doctest.h>
+
 #include <cstdint>
 #include <cstdlib>
 #include <optional>
@@ -25,7 +27,12 @@ struct seeds {
                                                                : few;
     first = variable("COPPICE_FIRST_SEED").value_or(1);
     end = first + variable("COPPICE_SEEDS").value_or(usual);
+    // `./dev simulate` gives no seeds to the cases without the mark.
+    if (end == first) FAIL("this case has no seeds to play; mark it with `* seeds::suite()`");
   }
+
+  /// Marks a case in tests/simulation whose seeds `./dev simulate` divides among the cores.
+  static doctest::test_suite suite() { return {"seeded"}; }
 
   std::uint64_t count() const { return end - first; }
 
