@@ -68,7 +68,8 @@ struct response {
   /// What follows the body, without an end: see `stream`. The body should be a whole record then.
   std::shared_ptr<stream> records{};
   /// Called once, on the server's thread, when the response has been handed to the operating
-  /// system, or the connection has been lost before. A listener starts a thread for these calls.
+  /// system, or the connection is lost while it is being sent. A listener starts a thread for
+  /// these calls, and makes none if the client has left or timed out before the handler's reply.
   std::function<void()> afterwards{};
 };
 
