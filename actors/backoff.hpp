@@ -1,13 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/result.hpp>
-
-#include <algorithm>
-#include <chrono>
-#include <cstdint>
-#include <string>
-
+/// @file
 /// Retries with exponential backoff: three parameters, the same wherever something is retried.
 ///
 ///     shop.add<poller>({.id = "poller", .backoff = {}});                      // the defaults
@@ -15,6 +9,14 @@
 ///
 /// Each delay is twice the previous one, up to `max_delay`. Jitter then shortens it by up to half,
 /// so that things that failed together do not retry together.
+
+#include <coppice/actors/result.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <string>
+
 namespace coppice {
 
 namespace detail {

@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// Forwarding a request to another actor, and reading a request's deadline.
+///
+/// Programs of earlier releases may use these names themselves, so the headers of those releases
+/// must not include this one.
+
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/cell_of.hpp>
 
@@ -8,14 +14,6 @@
 #include <concepts>
 #include <utility>
 
-/// Forwarding a request to another actor, and reading a request's deadline.
-///
-///     void on(const lookup& l, coppice::reply_slot<entry> slot) {
-///       coppice::delegate(*this, shard_of(l), l, std::move(slot));
-///     }
-///
-/// Programs of earlier releases may use these names themselves, so the headers of those releases
-/// must not include this one.
 namespace coppice {
 
 namespace detail {
@@ -58,9 +56,15 @@ std::chrono::milliseconds time_left_for(const cell& here, const request* x) noex
 
 }  // namespace detail
 
-/// Sends `event` with the deadline, the trace and the call chain of the slot's request. The reply
-/// goes straight to that request's caller, even if `from` has ended. An error counts as returned by
-/// the handler of `from`. With a false slot, this is a `send`.
+/// Forwards a request to another actor, which replies in place of `from`.
+///
+///     void on(const lookup& l, coppice::reply_slot<entry> slot) {
+///       coppice::delegate(*this, shard_of(l), l, std::move(slot));
+///     }
+///
+/// It sends `event` with the deadline, the trace and the call chain of the slot's request. The
+/// reply goes straight to that request's caller, even if `from` has ended. An error counts as
+/// returned by the handler of `from`. With a false slot, this is a `send`.
 ///
 /// Only `from` itself may call this. If it is isolated, the caller gets `invalid`.
 template <std::derived_from<actor_base> Actor, class E, class... Es>

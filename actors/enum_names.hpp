@@ -6,8 +6,10 @@
 #include <array>
 #include <cstddef>
 
-/// Names for the values of an enum, which JSON and the command `coppice` show instead of numbers.
-/// Stored data and messages between nodes keep the numbers. See docs/concepts/json.md.
+namespace coppice {
+
+/// Declares names for the values of an enum, which JSON and the command `coppice` show instead of
+/// numbers. Stored data and messages between nodes keep the numbers. See docs/concepts/json.md.
 ///
 ///     enum class status { open, paid = 10 };
 ///     constexpr auto enumerator_names(status) {
@@ -16,10 +18,8 @@
 ///
 /// Define `enumerator_names` directly after the enum, so that all source files see it. Inside a
 /// class, define it as a `friend`. A function of that name with another return type is ignored.
-namespace coppice {
-
-/// The return value of `enumerator_names`. Each value and each name may occur once. A name must not
-/// be empty or look like a number.
+///
+/// Each value and each name may occur once. A name must not be empty or look like a number.
 template <class Enum, std::size_t Size>
 constexpr auto enum_names(const detail::declared_enumerator<Enum> (&all)[Size]) {
   return detail::declared_enumerators<Enum, Size>{std::to_array(all)};

@@ -7,13 +7,15 @@
 #include <string>
 #include <string_view>
 
-/// Lets a handler say why it refuses a request, so that a caller need not parse the message.
+namespace coppice {
+
+/// The reason why a handler refuses a request, so that a caller need not parse the message.
 ///
 ///     return coppice::fail(coppice::failure_kind::not_found, "no such auction");
 ///
-/// The code is still `errc::failed`. An HTTP listener maps the kinds to 404, 409, 403 and 401.
-namespace coppice {
-
+/// The error's code is still `errc::failed`. An HTTP listener responds to `unspecified` with 400,
+/// and to the other kinds with 404, 409, 403 and 401.
+///
 /// The numbers are stored and sent to other nodes: append new ones.
 enum class failure_kind : std::uint8_t {
   unspecified,
@@ -23,6 +25,7 @@ enum class failure_kind : std::uint8_t {
   unauthenticated
 };
 
+/// A handler's refusal: an error with the code `errc::failed`, this kind and the message `what`.
 error fail(failure_kind kind, std::string what);
 
 /// The kind that a handler gave to this error. It is `unspecified` for other codes than `failed`,

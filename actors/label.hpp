@@ -5,13 +5,15 @@
 
 #include <coppice/actors/actor.hpp>
 
-/// A label tells operators what an actor works for when its path does not, as with the numbered
-/// children of a dynamic supervisor. The tree, the log and crash reports show it.
-///
-///     void on(const hello& h) { coppice::set_label(*this, "device " + h.serial); }
 namespace coppice {
 
-/// Applies until the next call or the end of this incarnation. An empty text removes the label.
+/// Sets the actor's label, which tells operators what the actor works for when its path does not,
+/// as with the numbered children of a dynamic supervisor. The tree, the log and crash reports show
+/// it.
+///
+///     void on(const hello& h) { coppice::set_label(*this, "device " + h.serial); }
+///
+/// The label applies until the next call or the end of this incarnation. An empty text removes it.
 ///
 /// The text may be untrusted. It is cut to 128 bytes, and U+FFFD replaces invalid UTF-8, control
 /// characters, line separators and changes of the text direction. If another thread calls this

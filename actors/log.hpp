@@ -16,17 +16,6 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log_level.hpp>
 
-/// Logging for actors: each call writes one record to the node's log, with the actor's path and
-/// incarnation.
-///
-///     log(*this, "delivered", {{"hook", h.id}, {"took", now(*this) - begun}});
-///     log(*this, coppice::log_level::warning, "the printer is out of paper");
-///
-/// A call at a disabled level costs only the level check: fields are formatted only for records
-/// that are written. Put variable data into fields, not into the message.
-///
-/// Records go to the `observer` of the actor's system, which in a node is its log. They are
-/// discarded if there is no observer or it ignores them.
 namespace coppice {
 
 namespace detail {
@@ -41,10 +30,13 @@ concept log_text = std::convertible_to<const T&, std::string_view>;
 
 }  // namespace detail
 
-/// A name and a value: a string, a number, a bool, a duration or a `coppice::error`. It refers to
-/// both and is valid only during the call. Names consist of letters, digits, `_`, `-` and `.`.
+/// A field of a log record: a name, and a value that is a string, a number, a bool, a duration or
+/// a `coppice::error`. It refers to both and is valid only during the call. Names consist of
+/// letters, digits, `_`, `-` and `.`.
 struct log_field {
+  /// The type to which every duration is converted.
   using milliseconds = std::chrono::duration<double, std::milli>;
+  /// The types in which a field's value is held.
   using value_type = std::variant<std::string_view, bool, std::int64_t, std::uint64_t, float,
                                   double, milliseconds, const error*>;
 
@@ -136,16 +128,27 @@ void log(const cell& here, log_level level, std::string_view text,
 
 }  // namespace detail
 
+/// One call of `log`, as an `observer` receives it. It is valid only during the call.
 using log_record = detail::log_record;
 
-/// Adds a record to the log. May be called from other threads, too, while the actor lives.
+/// Writes one record to the node's log, with the actor's path and incarnation.
+///
+///     log(*this, "delivered", {{"hook", h.id}, {"took", now(*this) - begun}});
+///     log(*this, coppice::log_level::warning, "the printer is out of paper");
+///
+/// A call at a disabled level costs only the level check: fields are formatted only for records
+/// that are written. Put variable data into fields, not into the message.
+///
+/// Records go to the `observer` of the actor's system, which in a node is its log. They are
+/// discarded if there is no observer or it ignores them. Other threads may call this too, while
+/// the actor lives.
 inline void log(const actor_base& from, log_level level, std::string_view text,
                 std::initializer_list<log_field> fields = {}) noexcept {
   const detail::cell& here = detail::cell_of::get(from);
   if (detail::listens(here, level)) [[unlikely]]
     detail::log(here, level, text, {fields.begin(), fields.size()});
 }
-/// The same at the level `info`.
+/// Writes one record at the level `info`.
 inline void log(const actor_base& from, std::string_view text,
                 std::initializer_list<log_field> fields = {}) noexcept {
   log(from, log_level::info, text, fields);

@@ -1,21 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <atomic>
-#include <chrono>
-#include <initializer_list>
-#include <optional>
-#include <string_view>
-#include <utility>
-
+/// @file
 /// Application metrics for dashboards and alerts. They are members of an actor, and its node
 /// exports them to Prometheus.
-///
-///     coppice::metrics::counter full_{"gate_refused_total", "Refused.", {{"why", "full"}}};
-///     coppice::metrics::gauge inside_{"gate_inside", "Visitors inside."};
-///     coppice::metrics::histogram took_{"gate_check_seconds", "To look at one ticket."};
-///     ...
-///     full_.add();
 ///
 /// A name and its labels identify a *series*. It survives restarts and is shared by all actors that
 /// name it. A node keeps 1,000 series; further metrics work but are not exported, and are counted
@@ -25,6 +13,14 @@
 /// invalid name, label or help text throws `std::invalid_argument`, so the actor fails to start
 /// with a message that gives the rule and the fix. Any thread may update a metric while the actor
 /// lives.
+
+#include <atomic>
+#include <chrono>
+#include <initializer_list>
+#include <optional>
+#include <string_view>
+#include <utility>
+
 namespace coppice {
 
 class system;
@@ -39,7 +35,12 @@ namespace metrics {
 /// so use a small set of values and never an id.
 using labels = std::initializer_list<std::pair<std::string_view, std::string_view>>;
 
-/// A count or total that only increases. Its name ends in `_total`.
+/// A metric for a count or total that only increases. Its name ends in `_total`. Make it a member
+/// of an actor.
+///
+///     coppice::metrics::counter full_{"gate_refused_total", "Refused.", {{"why", "full"}}};
+///     ...
+///     full_.add();
 class counter {
  public:
   counter(std::string_view name, std::string_view help, labels fixed = {});
@@ -53,8 +54,11 @@ class counter {
   detail::metric_series* series_;  ///< null: the series limit was reached
 };
 
-/// A current amount. The exported value is the sum over all live actors, so each actor reports only
-/// its own part, and the part of a crashed actor is removed.
+/// A metric for a current amount. The exported value is the sum over all live actors, so each
+/// actor reports only its own part, and the part of a crashed actor is removed. Make it a member
+/// of an actor.
+///
+///     coppice::metrics::gauge inside_{"gate_inside", "Visitors inside."};
 class gauge {
  public:
   gauge(std::string_view name, std::string_view help, labels fixed = {});
@@ -70,8 +74,11 @@ class gauge {
   std::atomic<double> mine_{0};
 };
 
-/// A distribution of durations: how many took up to 100 us, 250 us, 500 us, 1 ms and so on to 100
-/// s, and their sum. Other numbers may be added too; the bucket bounds are 0.0001 to 100.
+/// A metric for a distribution of durations: how many took up to 100 us, 250 us, 500 us, 1 ms and
+/// so on to 100 s, and their sum. Other numbers may be added too; the bucket bounds are 0.0001 to
+/// 100. Make it a member of an actor.
+///
+///     coppice::metrics::histogram took_{"gate_check_seconds", "To look at one ticket."};
 class histogram {
  public:
   histogram(std::string_view name, std::string_view help, labels fixed = {});

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// Postponing messages.
+///
+/// Programs of earlier releases may use this name themselves, so the headers of those releases
+/// must not include this one.
+
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/cell_of.hpp>
 
 #include <concepts>
 
-/// Letting messages wait until the actor is in a state to handle them.
-///
-///     void set_open(bool is_open) { coppice::postpone<button, set_code>(*this, is_open); }
-///
-/// Programs of earlier releases may use this name themselves, so the headers of those releases must
-/// not include this one.
 namespace coppice {
 
 namespace detail {
@@ -24,6 +24,10 @@ struct listed_events {
 
 }  // namespace detail
 
+/// Lets messages wait until the actor is in a state to handle them.
+///
+///     void set_open(bool is_open) { coppice::postpone<button, set_code>(*this, is_open); }
+///
 /// While `on`, messages of the types `Es` wait, and other messages pass them. Released messages run
 /// in their order of arrival, before newer ones. Their deadlines keep running.
 ///

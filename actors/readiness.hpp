@@ -7,18 +7,19 @@
 
 #include <coppice/actors/actor.hpp>
 
-/// Readiness of an actor. While an actor reports that it is not ready, its node answers
-/// `/health/ready` with 503, the actor's path and the reason, so load balancers avoid the node.
+namespace coppice {
+
+/// Reports whether the actor is ready. While it is not, its node answers `/health/ready` with 503,
+/// the actor's path and the reason, so load balancers avoid the node.
 ///
 ///     void started() {
 ///       ready(*this, false, "fills its cache");
 ///       ...
 ///     }
 ///     void on(const filled&) { ready(*this); }
-namespace coppice {
-
-/// Applies until the next call or the end of this incarnation; each incarnation starts ready. May
-/// also be called from other threads while the actor lives.
+///
+/// The report applies until the next call or the end of this incarnation; each incarnation starts
+/// ready. Other threads may call this too, while the actor lives.
 void ready(const actor_base& here, bool is_ready = true, std::string_view why = {}) noexcept;
 
 namespace detail {
@@ -41,6 +42,7 @@ class readiness {
 
 }  // namespace detail
 
+/// One call of `ready`, as an `observer` receives it. It is valid only during the call.
 using readiness = detail::readiness;
 
 }  // namespace coppice

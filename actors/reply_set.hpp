@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// Waiting for several replies.
+///
+/// Programs of earlier releases may use this name themselves, so the headers of those releases
+/// must not include this one.
+
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/pending_replies.hpp>
@@ -14,15 +20,6 @@
 #include <utility>
 #include <vector>
 
-/// Waiting for any number of replies, for the first of several, or for a library's callback.
-///
-///     coppice::reply_set<reading> replies{*this};
-///     for (const auto& sensor : sensors_) replies.ask(sensor, measure{}, 1s);
-///     auto waiting = replies.all();
-///     auto readings = co_await waiting;  // std::vector<coppice::result<reading>>
-///
-/// Programs of earlier releases may use this name themselves, so the headers of those releases must
-/// not include this one.
 namespace coppice {
 
 namespace detail {
@@ -40,13 +37,22 @@ concept can_tag_deferral = requires(persister& from, const E& e) { tag_if_deferr
 
 }  // namespace detail
 
-/// Pending replies of the type `R`, as a local variable of a coroutine. Each entry completes
-/// exactly once, with the outcomes of an `ask`. The destructor drops unsent requests and later
-/// replies.
+/// A set of pending replies of the type `R`. With it, a coroutine waits for any number of replies,
+/// for the first of several, or for a library's callback.
+///
+///     coppice::reply_set<reading> replies{*this};
+///     for (const auto& sensor : sensors_) replies.ask(sensor, measure{}, 1s);
+///     auto waiting = replies.all();
+///     auto readings = co_await waiting;  // std::vector<coppice::result<reading>>
+///
+/// Make it a local variable of the coroutine. Each entry completes exactly once, with the outcomes
+/// of an `ask`. The destructor drops unsent requests and later replies.
 template <class R>
 class reply_set {
  public:
+  /// The unit of deadlines and waits.
   using milliseconds = std::chrono::milliseconds;
+  /// A completed request or callback, as `next` returns it.
   struct entry {
     std::size_t index;  ///< counts the calls of `ask` and `callback` from 0
     result<R> reply;

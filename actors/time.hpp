@@ -1,19 +1,22 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// The current time for an actor: real time normally, and virtual time in tests, where an hour can
+/// pass without sleeping.
+
 #include <chrono>
 
 #include <coppice/actors/actor.hpp>
 
-/// The current time for an actor: real time normally, and virtual time in tests, where an hour can
-/// pass without sleeping.
+namespace coppice {
+
+/// The current monotonic time, for measuring durations. Its epoch is unspecified. In tests that
+/// run in virtual time, it is virtual.
 ///
 ///     const auto begun = now(*this);
 ///     ...
 ///     took_ = now(*this) - begun;
-namespace coppice {
-
-/// Monotonic time, for measuring durations. Its epoch is unspecified.
 std::chrono::steady_clock::time_point now(const actor_base& here) noexcept;
 
 /// Wall-clock time, for people and other programs. It jumps when the machine's clock is set.

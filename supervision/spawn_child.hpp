@@ -1,6 +1,15 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// Owned children: actors that another actor starts, and that end with its incarnation.
+///
+/// The children stop after the parent's `stopping`, and before its destructor. Only the parent
+/// itself may call these functions. See docs/concepts/children.md.
+///
+/// Programs of earlier releases may use these names themselves, so the headers of those releases
+/// must not include this one.
+
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/retry.hpp>
 #include <coppice/supervision/calls.hpp>
@@ -15,21 +24,9 @@
 #include <utility>
 #include <vector>
 
-/// Owned children: actors that another actor starts, and that end with its incarnation.
-///
-///     coppice::result<sensor::address> on(const track& t) {
-///       if (auto known = coppice::find_child<sensor>(*this, t.id)) return known;
-///       return coppice::spawn_child<sensor>(*this, {.id = t.id}, calibration_);
-///     }
-///
-/// The children stop after the parent's `stopping`, and before its destructor. Only the parent
-/// itself may call these functions. See docs/concepts/children.md.
-///
-/// Programs of earlier releases may use these names themselves, so the headers of those releases
-/// must not include this one.
 namespace coppice {
 
-/// The fields mean the same as those of `child_options`.
+/// The options of an owned child. The fields mean the same as those of `child_options`.
 struct spawn_child_options {
   std::optional<std::string> id{};  ///< none: the next free number
   /// Any other child restarts alone, 3 times in 5 s or by its `backoff`. Beyond that, the parent
@@ -52,8 +49,16 @@ std::vector<cell_ptr> all_owned(const cell& parent, const actor_type& type);
 
 }  // namespace detail
 
-/// Starts a child from copies of `arguments`, without waiting for it. Its ref works immediately,
-/// and a failed start counts as a crash of the child. Fails with:
+/// Starts an owned child: an actor that ends with this incarnation of `parent`. Only the parent
+/// itself may call this. See docs/concepts/children.md.
+///
+///     coppice::result<sensor::address> on(const track& t) {
+///       if (auto known = coppice::find_child<sensor>(*this, t.id)) return known;
+///       return coppice::spawn_child<sensor>(*this, {.id = t.id}, calibration_);
+///     }
+///
+/// The child is constructed from copies of `arguments`, and the call does not wait for it. Its ref
+/// works immediately, and a failed start counts as a crash of the child. Fails with:
 ///
 /// - `invalid` for bad options, or if `parent` is isolated;
 /// - `already_started` if another child has the id;
@@ -77,7 +82,8 @@ result<typename T::address> spawn_child(Actor& parent, const spawn_child_options
   return detail_ref::make<typename T::address>(made->get());
 }
 
-/// Empty if there is no such child. Throws `bad_result` if it has another class.
+/// The ref of the owned child with this id. Empty if there is no such child. Throws `bad_result`
+/// if it has another class.
 template <class T>
 typename T::address find_child(const actor_base& parent, std::string_view id) {
   return detail_ref::make<typename T::address>(

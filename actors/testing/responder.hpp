@@ -9,19 +9,21 @@
 #include <optional>
 #include <utility>
 
+namespace coppice::testing {
+
 /// A probe for one type of request. The test decides when and what it replies.
 ///
 ///     coppice::testing::responder<reserve> stock{run.system()};
 ///     auto order = run.begin_ask(shop, buy{stock.address()});
 ///     run.run_until_idle();
 ///     stock.next()->slot.answer(coppice::fail("sold out"));
-namespace coppice::testing {
-
+///
 /// Requests that were not taken fail with `unanswered` when its actor ends. A request that was
 /// taken must be answered or destroyed before the actor system is.
 template <class E>
 class responder {
  public:
+  /// A received request, and the slot through which the test replies to it.
   struct request {
     E event;
     reply_slot<typename E::reply> slot;
