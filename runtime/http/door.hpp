@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// The HTTP listener, under the names of earlier releases. listener.hpp declares the standard
+/// names.
+
 #include <coppice/actors/actor.hpp>
 #include <coppice/runtime/http/http.hpp>
 
@@ -13,32 +17,6 @@
 #include <optional>
 #include <string>
 
-/// An HTTP listener that turns requests into asks: any actor that handles `http::request` can serve
-/// as a web service.
-///
-///     class greeter : public coppice::actor<coppice::http::request> {
-///      public:
-///       coppice::http::response on(const coppice::http::request& r) {
-///         return {.content_type = "text/plain", .body = "good day, " + r.path};
-///       }
-///     };
-///     ...
-///     const auto greeters = top.replicas<greeter>({.id = "greeters", .replicas = 4});
-///     top.add<coppice::http::listener>({.id = "listener", .backoff = {}},
-///                                      coppice::http::listener_options{}, greeters);
-///
-/// listener.hpp declares these standard names. This header has those of earlier releases.
-///
-/// Errors map to statuses: `failed` to 400 with the handler's message, or by its `failure_kind` to
-/// 404, 409 or 403; a request that was not executed, including `later`, to 503 with `Retry-After:
-/// 1`; a timeout to 504; all others to 500 with a number that is logged with the cause.
-///
-/// On stop, the listener accepts no new requests, and exits when those in flight are answered or
-/// its `shutdown` time expires. A rolling restart therefore loses no request that has fully
-/// arrived.
-///
-/// It serves HTTP/1.1, optionally over TLS. Use a reverse proxy for static files and the other
-/// needs of a public site.
 namespace coppice::detail {
 class admission_control;
 class metric_series;
@@ -47,6 +25,7 @@ struct request_traits;
 
 namespace coppice::http {
 
+/// The options of an HTTP listener: `listener_options` with the field names of earlier releases.
 struct door_options {
   /// `host:port`. Port 0 selects a free port; see `look_at_door`.
   std::string address = "127.0.0.1:8080";
@@ -66,19 +45,47 @@ struct door_options {
   std::string tls_certificate{}, tls_key{};
 };
 
+/// An HTTP listener's address and counters. Its standard name is `listener_state`.
 struct door_state {
   std::string address;  ///< with the port in use
   server_counts counted;
   std::uint32_t in_hand = 0, waiting = 0;  ///< requests
 };
+/// Asks an HTTP listener for its address and counters. Its standard name is `get_listener_state`.
 struct look_at_door {
   static constexpr auto priority = detail::never_shed;
   using reply = door_state;
 };
 
-/// Sent by a connection when requests have arrived.
+/// An internal event that a connection sends to its listener when requests have arrived.
 struct door_bell {};
 
+/// An HTTP listener that turns requests into asks: any actor that handles `http::request` can
+/// serve as a web service. Its standard name is `http::listener`.
+///
+///     class greeter : public coppice::actor<coppice::http::request> {
+///      public:
+///       coppice::http::response on(const coppice::http::request& r) {
+///         return {.content_type = "text/plain", .body = "good day, " + r.path};
+///       }
+///     };
+///     ...
+///     const auto greeters = top.replicas<greeter>({.id = "greeters", .replicas = 4});
+///     top.add<coppice::http::listener>({.id = "listener", .backoff = {}},
+///                                      coppice::http::listener_options{}, greeters);
+///
+/// Errors map to statuses: `failed` to 400 with the handler's message, or by its `failure_kind` to
+/// 404, 409, 403 or 401; a request that was not executed and can be repeated, including `later`,
+/// to 503 with `Retry-After: 1`; an invalid value in the request to 400 or 422; a timeout to 504;
+/// most others to 500 with a number that is logged with the cause. docs/concepts/http.md has the
+/// exact rules.
+///
+/// On stop, the listener accepts no new requests, and exits when those in flight are answered or
+/// its `shutdown` time expires. A rolling restart therefore loses no request that has fully
+/// arrived.
+///
+/// It serves HTTP/1.1, optionally over TLS. Use a reverse proxy for static files and the other
+/// needs of a public site.
 class door : public actor<look_at_door, door_bell> {
  public:
   /// Starts listening. If that fails, the actor's start fails with the reason.

@@ -11,22 +11,10 @@
 #include <utility>
 #include <vector>
 
-/// An HTTP client actor. No thread blocks while waiting for a response.
-///
-///     auto web = shop.add<coppice::http::client>("web", coppice::http::client_options{});
-///     ...
-///     auto asking = ask(web_, coppice::http::fetch{.url = "https://bank.example/rates"}, 10s);
-///     auto answer = co_await asking;      // result<response>, of any status
-///
-/// The ask's deadline covers the whole exchange. Errors:
-/// - `unreachable`: no connection could be made; nothing was sent.
-/// - `disconnected`, `timeout`: the request was sent, at least in part, but no response arrived.
-/// - `denied`: `public_only` is set, and the host has no public address.
-/// - `invalid`: the request is malformed; the message says what to change.
-/// - `failed`: the response is larger than `body_bytes`, or a redirect cannot be followed.
-/// - `overloaded`: 10,000 requests are already pending.
 namespace coppice::http {
 
+/// An HTTP request for an `http::client` to send. The reply is the response, of any status. See
+/// `client` for the errors.
 struct fetch {
   std::string method = "GET";
   std::string url{};  ///< `http://` or `https://`; encoded, see `encoded` in client.hpp
@@ -41,6 +29,7 @@ struct fetch {
   }
 };
 
+/// The options of an `http::client`.
 struct client_options {
   /// Maximum open connections, which are kept for reuse. Further requests wait for a free one. 1 to
   /// 10,000.
@@ -60,6 +49,21 @@ struct client_options {
   std::string ca{};
 };
 
+/// An HTTP client actor. No thread blocks while waiting for a response.
+///
+///     auto web = shop.add<coppice::http::client>("web", coppice::http::client_options{});
+///     ...
+///     auto asking = ask(web_, coppice::http::fetch{.url = "https://bank.example/rates"}, 10s);
+///     auto answer = co_await asking;      // result<response>, of any status
+///
+/// The ask's deadline covers the whole exchange. Errors:
+/// - `unreachable`: no connection could be made; nothing was sent.
+/// - `disconnected`, `timeout`: the request was sent, at least in part, but no response arrived.
+/// - `denied`: `public_only` is set, and the host has no public address.
+/// - `invalid`: the request is malformed; the message says what to change.
+/// - `failed`: the response is larger than `body_bytes` or is not HTTP/1, or a redirect cannot be
+///   followed.
+/// - `overloaded`: 10,000 requests are already pending, or those pending fill `mailbox_bytes`.
 class client : public actor<fetch> {
  public:
   explicit client(const client_options& options = {});

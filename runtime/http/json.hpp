@@ -1,6 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// Converts structs to and from JSON as routes do, for calls to other services. Any thread may
+/// call these functions. See docs/concepts/json.md.
+///
+/// No other header includes this one, because many programs have functions with these names.
+
 #include <coppice/actors/enum_names.hpp>
 #include <coppice/actors/result.hpp>
 #include <coppice/runtime/http/detail/json.hpp>
@@ -10,16 +16,9 @@
 #include <string_view>
 #include <utility>
 
-/// Converts structs to and from JSON as routes do, for calls to other services. Any thread may call
-/// these functions. See docs/concepts/json.md.
-///
-///     http::fetch request{.method = "POST", .url = url, .body = http::to_json(payment)};
-///     ...
-///     const result<receipt> parsed = http::from_json<receipt>(response.body);
-///
-/// No other header includes this one, because many programs have functions with these names.
 namespace coppice::http {
 
+/// The options of `from_json`.
 struct json_options {
   /// False: a member that the struct lacks is an error, at any depth.
   bool ignore_unknown_fields = true;
@@ -37,7 +36,10 @@ result<void> read_json_text(std::string_view text, http::json_options options, v
 
 namespace coppice::http {
 
-/// One line of UTF-8. A type without a JSON form is a compile error.
+/// Converts a value to JSON as routes do. The result is one line of UTF-8. A type without a JSON
+/// form is a compile error.
+///
+///     http::fetch request{.method = "POST", .url = url, .body = http::to_json(payment)};
 template <class T>
 [[nodiscard]] std::string to_json(const T& value) {
   std::string text;
@@ -45,6 +47,10 @@ template <class T>
   return text;
 }
 
+/// Parses JSON into a `T`.
+///
+///     const result<receipt> parsed = http::from_json<receipt>(response.body);
+///
 /// A field may be missing only if it is a `std::optional`, or its initial value is neither zero nor
 /// empty. Fails with `invalid`, and names the wrong field or the position of invalid JSON.
 template <class T>

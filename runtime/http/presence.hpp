@@ -8,8 +8,13 @@
 #include <map>
 #include <tuple>
 
-/// Tells a durable actor about the sockets of its key. It lists both events, and the route says
-/// `{.presence = true}`. See docs/concepts/sockets.md.
+namespace coppice::http {
+
+/// The event that tells a durable actor of a new WebSocket for its key. It comes before the
+/// socket's first frame, and an error refuses the socket.
+///
+/// The actor lists both `connected` and `disconnected`, and the route says `{.presence = true}`.
+/// See docs/concepts/sockets.md.
 ///
 ///     done on(const http::connected&) {
 ///       change().online = true;
@@ -19,9 +24,6 @@
 ///       change().online = sockets.open > 0;
 ///       return {};
 ///     }
-namespace coppice::http {
-
-/// Comes before the socket's first frame. An error refuses the socket.
 struct connected {
   static constexpr std::string_view name = "coppice_http.connected";
   static constexpr auto priority = coppice::priority::critical;
@@ -37,7 +39,8 @@ struct connected {
   friend auto identifying_fields(const connected& c) { return std::tie(c.id, c.fields); }
 };
 
-/// Follows each accepted `connected` once, also if the socket's node was killed.
+/// The event that tells a durable actor that a WebSocket for its key has closed. It follows each
+/// accepted `connected` once, also if the socket's node was killed.
 struct disconnected {
   static constexpr std::string_view name = "coppice_http.disconnected";
   std::string id, socket;

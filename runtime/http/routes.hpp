@@ -45,19 +45,9 @@ struct route_list {
 };
 }  // namespace coppice::detail
 
-/// A JSON API in front of actors: each route turns a request into an event, and its reply into
-/// JSON. See docs/concepts/routes.md.
-///
-///     http::routes api{{.deadline = 2s}};
-///     api.post<bid>("/auctions/{id}/bids", auctions, {.status = 201});
-///     api.get<get>("/auctions/{id}", auctions);
-///     api.events("/auctions/{id}/feed", bids);
-///     top.add<http::door>("door", door, top.add<http::router>("api", api));
-///
-/// A field comes from the path, else the query, else the body. The header `Idempotency-Key` fills
-/// the event's `idempotency_key`. Errors are RFC 9457 problem details.
 namespace coppice::http {
 
+/// The options that apply to all routes of one `routes`.
 struct routes_options {
   /// How long a route waits for its reply before it responds with 504. 1 ms to 24 h.
   std::chrono::milliseconds deadline{5'000};
@@ -77,6 +67,7 @@ struct routes_options {
   std::chrono::milliseconds max_lifetime{0};
 };
 
+/// The options of one route.
 struct route_options {
   unsigned status = 200;  ///< of a success: 200 to 299
   std::chrono::milliseconds deadline{0};  ///< 0: that of `routes_options`
@@ -90,12 +81,25 @@ struct route_options {
 
 class route_group;
 
-/// A list of routes, to be copied into a `router`, which checks them when it starts.
+/// A list of routes, which form a JSON API in front of actors. Each route turns a request into an
+/// event, and its reply into JSON. A `router` copies the list, and checks it when it starts. See
+/// docs/concepts/routes.md.
+///
+///     http::routes api{{.deadline = 2s}};
+///     api.post<bid>("/auctions/{id}/bids", auctions, {.status = 201});
+///     api.get<get>("/auctions/{id}", auctions);
+///     api.events("/auctions/{id}/feed", bids);
+///     const auto router = top.add<http::router>("api", api);
+///     top.add<http::listener>("listener", http::listener_options{}, router);
+///
+/// A field comes from the path, else the query, else the body. The header `Idempotency-Key` fills
+/// the event's `idempotency_key`. Errors are RFC 9457 problem details.
 ///
 /// With the event `http::request`, a route passes the request on, with the path's parameters added
 /// to its `query`. A reply of type `http::response` is sent as it is.
 class routes {
  public:
+  /// The options of a group of routes; see `group`.
   using group_options = detail::route_group_options;
 
   explicit routes(routes_options options = {});
@@ -236,8 +240,8 @@ class routes {
   std::shared_ptr<const detail::route_authentication> check_;
 };
 
-/// Adds routes with a common check to the `routes` that made it. Its copies are the same group, and
-/// the routes remain when it is destroyed.
+/// A group of routes with a common authentication check. It adds them to the `routes` that made
+/// it. Its copies are the same group, and the routes remain when it is destroyed.
 ///
 /// A group follows its `routes` through a move, and adds nothing to copies of them. Its members
 /// throw `bad_result` once those `routes` have been destroyed or assigned to.
@@ -272,8 +276,8 @@ route_group routes::group(const ref<E>& checker, group_options options) {
   return add_group(detail::check_by_actor<Caller>(checker), options);
 }
 
-/// Serves `routes`, for a `door` or for an actor in front of it. It handles any number of requests
-/// at a time. Its streams and sockets end when it does.
+/// The actor that serves `routes`, for an `http::listener` or for an actor in front of it. It
+/// handles any number of requests at a time. Its streams and sockets end when it does.
 class router : public actor<request, detail::client_notice> {
  public:
   /// Fails to start if a route or an option is invalid.

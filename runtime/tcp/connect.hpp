@@ -9,20 +9,9 @@
 #include <memory>
 #include <string>
 
-/// Outgoing TCP connections. When the connection is lost, the actor fails, and its supervisor's
-/// backoff reconnects. Do not await the connection in the `started` of a static child, because an
-/// unavailable server would delay the node's start. See docs/concepts/tcp.md.
-///
-///     void started() {
-///       coppice::postpone<report>(*this, true);
-///       tcp::connect(*this, options_).then([this](const coppice::result<tcp::socket>& connected) {
-///         socket_ = connected.value();
-///         coppice::postpone<report>(*this, false);
-///       });
-///     }
 namespace coppice::tcp {
 
-/// Fields without a comment mean the same as in `listener_options`.
+/// The options of `tcp::connect`. Fields without a comment mean the same as in `listener_options`.
 struct connect_options {
   std::string address{};
   std::uint32_t length_bytes = 0;
@@ -55,8 +44,21 @@ struct connect_request {
   static asked<connect_request> send(const actor_base& from, const connect_options& options);
 };
 
-/// Opens a connection for this incarnation of `self`. Await the result like that of an `ask`. It is
-/// the socket, or `unreachable` with the reason. Throws `bad_result` for invalid options.
+/// Opens an outgoing TCP connection for this incarnation of `self`. Await the result like that of
+/// an `ask`. It is the socket, or `unreachable` with the reason. Throws `bad_result` for invalid
+/// options.
+///
+///     void started() {
+///       coppice::postpone<report>(*this, true);
+///       tcp::connect(*this, options_).then([this](const coppice::result<tcp::socket>& opened) {
+///         socket_ = opened.value();
+///         coppice::postpone<report>(*this, false);
+///       });
+///     }
+///
+/// When the connection is lost, the actor fails, and its supervisor's backoff reconnects. Do not
+/// await the connection in the `started` of a static child, because an unavailable server would
+/// delay the node's start. See docs/concepts/tcp.md.
 template <class Actor>
 asked<connect_request> connect(const Actor& self, const connect_options& options) {
   static_assert(Actor::address::template accepts<frame>,

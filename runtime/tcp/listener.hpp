@@ -11,21 +11,9 @@
 #include <memory>
 #include <string>
 
-/// Accepts TCP connections, and has a dynamic supervisor start an actor for each.
-///
-///     class echo : public coppice::actor<tcp::frame> {
-///      public:
-///       explicit echo(const tcp::accepted& a) : socket_(a.socket) {}
-///       void on(const tcp::frame& f) { socket_.write(f.bytes); }
-///      private:
-///       tcp::socket socket_;
-///     };
-///     ...
-///     const auto connections = top.dynamic<echo, tcp::accepted>("connections");
-///     top.add<tcp::listener>({.id = "listener", .backoff = {}},
-///                            tcp::listener_options{.length_bytes = 2}, connections);
 namespace coppice::tcp {
 
+/// The options of a `tcp::listener` and of the connections that it accepts.
 struct listener_options {
   /// `host:port` or `unix:/path`. Port 0 selects a free port; see `get_listener_state`.
   std::string address = "127.0.0.1:9000";
@@ -66,8 +54,9 @@ struct listener_options {
   bool proxy_protocol = false;
 };
 
-/// Starts a connection's actor, after the TLS handshake if there is one. The child is always
-/// temporary, because its socket ends with it.
+/// The request that starts a connection's actor, after the TLS handshake if there is one. It is
+/// the last argument of that actor's constructor. The child is always temporary, because its
+/// socket ends with it.
 struct accepted {
   tcp::socket socket;
   using reply = ref<frame>;
@@ -76,11 +65,13 @@ struct accepted {
 /// A connection's actor that lists this event gets it without `follow_drain`.
 using coppice::draining;
 
+/// A TCP listener's address and status: the reply to `get_listener_state`.
 struct listener_state {
   std::string address;  ///< with the port in use
   std::size_t connections = 0;
   bool is_accepting = false;  ///< false during a drain
 };
+/// Asks a TCP listener for its address, its number of connections and whether it accepts more.
 struct get_listener_state {
   static constexpr auto priority = detail::never_shed;
   using reply = listener_state;
@@ -88,6 +79,20 @@ struct get_listener_state {
 
 class acceptor;
 
+/// Accepts TCP connections, and has a dynamic supervisor start an actor for each.
+///
+///     class echo : public coppice::actor<tcp::frame> {
+///      public:
+///       explicit echo(const tcp::accepted& a) : socket_(a.socket) {}
+///       void on(const tcp::frame& f) { socket_.write(f.bytes); }
+///      private:
+///       tcp::socket socket_;
+///     };
+///     ...
+///     const auto connections = top.dynamic<echo, tcp::accepted>("connections");
+///     top.add<tcp::listener>({.id = "listener", .backoff = {}},
+///                            tcp::listener_options{.length_bytes = 2}, connections);
+///
 /// Its connections stay open when it stops or restarts, because they have their own supervisor.
 class listener : public actor<get_listener_state, draining, undrained> {
  public:

@@ -14,11 +14,9 @@
 #include <tuple>
 #include <utility>
 
-/// A TCP connection that belongs to one incarnation of an actor. The actor gets its input as
-/// `frame` events. The socket closes when the actor ends, and the actor stops when the socket
-/// closes. listener.hpp and connect.hpp create sockets; docs/concepts/tcp.md describes them.
 namespace coppice::tcp {
 
+/// The reason why a TCP connection was closed. `socket::why_closed` returns it.
 enum class close_reason : std::uint8_t {
   none,  ///< it is open
   closed,  ///< the actor has called `close`, or has ended
@@ -45,9 +43,10 @@ enum class close_reason : std::uint8_t {
 /// The enumerator's name, which logs and metrics use too.
 std::string_view name(close_reason why) noexcept;
 
-/// Gets the bytes that have arrived, from the start of a frame. Returns the frame's whole length,
-/// which may exceed them; or 0 to be called again with more; or an error to close the connection.
-/// Each connection has its own copy, which runs on its actor's thread.
+/// A function that finds the end of each frame, for a protocol with its own framing. It gets the
+/// bytes that have arrived, from the start of a frame. It returns the frame's whole length, which
+/// may exceed them; or 0 to be called again with more; or an error to close the connection. Each
+/// connection has its own copy, which runs on its actor's thread.
 using frame_finder = std::function<result<std::size_t>(std::string_view bytes)>;
 
 /// The request behind `socket::room`.
@@ -57,6 +56,11 @@ struct room_request {
 
 class socket_core;
 
+/// A TCP connection that belongs to one incarnation of an actor. The actor gets its input as
+/// `frame` events. The socket closes when the actor ends. The actor of an accepted socket stops
+/// when the socket closes, and an actor that has connected fails when the connection is lost.
+/// `tcp::listener` and `tcp::connect` create sockets; see docs/concepts/tcp.md.
+///
 /// Copies refer to the same connection. Thread-safe, and no function blocks. A default-constructed
 /// socket is closed.
 class socket {
@@ -96,8 +100,8 @@ class socket {
   std::shared_ptr<socket_core> core_;
 };
 
-/// One frame, without its length or delimiter. The next one is delivered when the handler of this
-/// one has finished, including its awaits.
+/// The event for one incoming frame, without its length or delimiter. The next one is delivered
+/// when the handler of this one has finished, including its awaits.
 struct frame {
   std::string bytes;
   std::uint64_t socket_number = 0;
@@ -107,8 +111,9 @@ struct frame {
   friend auto identifying_fields(const frame& f) { return std::tie(f.bytes); }
 };
 
-/// The peer sends no further frames, but may still read. An actor that lists this event is not
-/// stopped then, and calls `stop` or `close` after its last write.
+/// The event that tells an actor that its peer sends no further frames, but may still read. An
+/// actor that lists this event is not stopped then, and calls `stop` or `close` after its last
+/// write.
 struct half_closed {
   using runtime_only = void;
   std::uint64_t socket_number = 0;

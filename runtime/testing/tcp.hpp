@@ -10,17 +10,9 @@
 #include <string_view>
 #include <vector>
 
-/// The other end of a TCP connection, for tests in virtual time. There, `tcp::listener` and
-/// `tcp::connect` use a network in memory, which each actor system has for itself.
-///
-///     coppice::testing::tcp_peer client{run.system(), {.delimiter = "\n"}};
-///     client.write("hello");
-///     run.run_until_idle();
-///     CHECK(client.read() == std::vector<std::string>{"hello"});
-///
-/// Peers and servers may outlive their system. Their constructors throw `bad_result` in real time.
 namespace coppice::testing {
 
+/// The options of a `tcp_peer` or a `tcp_server`.
 struct tcp_peer_options {
   /// Only the port has to match the other side's address.
   std::string address = "127.0.0.1:9000";
@@ -31,7 +23,16 @@ struct tcp_peer_options {
   std::string name{};
 };
 
-/// Destroying it closes the connection.
+/// The other end of a TCP connection, for tests in virtual time. There, `tcp::listener` and
+/// `tcp::connect` use a network in memory, which each actor system has for itself.
+///
+///     coppice::testing::tcp_peer client{run.system(), {.delimiter = "\n"}};
+///     client.write("hello");
+///     run.run_until_idle();
+///     CHECK(client.read() == std::vector<std::string>{"hello"});
+///
+/// Destroying a peer closes its connection. A peer may outlive its system. The constructor throws
+/// `bad_result` in real time.
 class tcp_peer {
  public:
   /// Connects to a listener. If there is none, the peer is closed.
@@ -64,7 +65,8 @@ class tcp_peer {
   std::shared_ptr<endpoint> end_;
 };
 
-/// What an actor's `tcp::connect` reaches. It listens until it is destroyed.
+/// A server that an actor's `tcp::connect` reaches in tests in virtual time. It listens until it
+/// is destroyed, and may outlive its system. The constructor throws `bad_result` in real time.
 class tcp_server {
  public:
   tcp_server(system& home, const tcp_peer_options& options);
