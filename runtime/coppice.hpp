@@ -1,8 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-/// What most services need: `#include <coppice/coppice.hpp>`. Headers for activities, JSON, enum
-/// names, tests, engines and CAF are included separately.
+/// @file
+/// What most services need: `#include <coppice/coppice.hpp>`.
+///
+/// Include the headers for these separately: activities, channels, TCP, drains, labels, settings,
+/// JSON, enum names, owned children, the patterns (such as `delegate` and `reply_set`), tests,
+/// engines, CAF and the blocking HTTP client.
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/ask.hpp>

@@ -9,6 +9,11 @@
 #include <string_view>
 #include <type_traits>
 
+namespace coppice {
+
+/// The address of a channel, which `children::channel` returns: a `ref<E>` that actors of the same
+/// process can also join.
+///
 /// A channel gives each event to the actors that have joined its key, on all nodes. It stores
 /// nothing. Delivery is at most once, and in order for each sender. A member that lists
 /// `missed_events` learns of losses.
@@ -24,9 +29,6 @@
 ///     send(pushes, push{"zone/north", "reboot"});   // on any node
 ///
 /// See docs/concepts/channels.md.
-namespace coppice {
-
-/// What `children::channel` returns: a `ref<E>` that actors of the same process can also join.
 template <class E>
 class channel_ref : public ref<E> {
  public:

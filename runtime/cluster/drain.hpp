@@ -3,20 +3,13 @@
 
 #include <coppice/actors/actor.hpp>
 
-/// Tells an actor that its node is being drained, by `coppice drain` or because it stops.
-///
-///     class poller : public coppice::actor<coppice::draining, coppice::undrained> {
-///      public:
-///       poller() { follow_drain(*this); }
-///       void on(const coppice::draining&);
-///       void on(const coppice::undrained&);
-///     };
 namespace coppice {
 
+/// The event that tells an actor that a drain of its node has begun. See `follow_drain`.
 struct draining {
   using runtime_only = void;
 };
-/// `coppice undrain` has ended the drain.
+/// The event that tells an actor that `coppice undrain` has ended the drain.
 struct undrained {
   using runtime_only = void;
 };
@@ -25,6 +18,15 @@ namespace detail {
 void add_drain_follower(const actor_base& follower);
 }
 
+/// Tells an actor when its node is being drained, by `coppice drain` or because it stops.
+///
+///     class poller : public coppice::actor<coppice::draining, coppice::undrained> {
+///      public:
+///       poller() { follow_drain(*this); }
+///       void on(const coppice::draining&);
+///       void on(const coppice::undrained&);
+///     };
+///
 /// This incarnation gets `draining` when a drain begins, or at once if one has begun, and
 /// `undrained` if it lists that event. Both arrive even if its mailbox is full. The drain does not
 /// wait for the actor. Further calls do nothing.
@@ -36,6 +38,7 @@ void follow_drain(const actor<Es...>& self) {
   detail::add_drain_follower(self);
 }
 
+/// Whether the actor's node is drained, or is being drained.
 bool is_draining(const actor_base& self);
 
 }  // namespace coppice

@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// The notice of a channel's lost events.
+///
+/// Programs of earlier releases may use this name themselves, so the headers of those releases
+/// must not include this one.
+
 #include <coppice/actors/ref.hpp>
 
 #include <string>
 
-/// Programs of earlier releases may use this name themselves, so the headers of those releases must
-/// not include this one.
 namespace coppice {
 
 /// Tells a member of a channel that it may have missed events, of any key that it has joined. An

@@ -6,11 +6,6 @@
 
 #include <string_view>
 
-/// The `[app]` tables of a cluster file, for a program that parses its own command line.
-/// `program::option` reads them by itself. See docs/concepts/settings.md.
-///
-///     std::uint16_t port = 8080;
-///     if (auto read = coppice::read_setting(config, "alpha", "port", port); !read) return 2;
 namespace coppice {
 
 namespace detail {
@@ -18,7 +13,13 @@ result<void> read_bound_setting(const cluster_config& config, std::string_view n
                                 std::string_view name, option_binding binding);
 }
 
-/// Assigns the node's value for `key`, or else the cluster's. The types and bounds are those of
+/// Reads one setting from the `[app]` tables of a cluster file, for a program that parses its own
+/// command line. `program::option` reads them by itself. See docs/concepts/settings.md.
+///
+///     std::uint16_t port = 8080;
+///     if (auto read = coppice::read_setting(config, "alpha", "port", port); !read) return 2;
+///
+/// It assigns the node's value for `key`, or else the cluster's. The types and bounds are those of
 /// `program::option`. A missing key is no error. The error is `invalid`, for a bad value or an
 /// unknown node. In all these cases `variable` keeps its value.
 template <detail::option_variable T>

@@ -1,10 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/durable/durable.hpp>
-
+/// @file
+/// Committing in the middle of a durable actor's handler.
+///
 /// Programs of earlier releases may have a `commit` of their own, so the headers of those releases
 /// must not include this one.
+
+#include <coppice/runtime/durable/durable.hpp>
+
 namespace coppice {
 
 /// Commits the handler's changes so far and releases its sends, even if the rest of the handler

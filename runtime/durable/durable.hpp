@@ -15,28 +15,6 @@
 #include <utility>
 #include <vector>
 
-/// An actor whose state survives its process. A handler may run more than once, which repeats its
-/// requests and its direct side effects (writing a file, sending mail). Include an identifier in
-/// each such request, so that the receiver can detect duplicates.
-///
-///     struct total { int visits = 0; };
-///     struct visit {
-///       std::string page;
-///       static constexpr auto key = &visit::page;      // each page has an actor of its own
-///       using reply = total;
-///     };
-///     class page : public coppice::durable<total, visit> {
-///      public:
-///       total on(const visit&) { ++change().visits; return state(); }
-///     };
-///     ...
-///     coppice::ref<visit> pages = site.keyed<page>("pages");
-///
-/// A turn is one event with all that its handler waits for. Its changes are committed whole or not
-/// at all, and its reply and sends leave after the commit. A handler that throws changes nothing.
-///
-/// Sends are not stored: if the process is killed after the commit, they are lost. For a message
-/// that must arrive use `deliver` from runtime/queue/outbox.hpp.
 namespace coppice {
 
 /// A request sent by a durable actor. Await it or call `then`, as with any other ask.
@@ -106,6 +84,31 @@ const schema* reply_schema_among([[maybe_unused]] const event_type& event) {
 
 }  // namespace detail
 
+/// The base class of an actor whose state survives its process. `State` is a default-constructible
+/// aggregate, and `Es` are the events that the actor handles. See docs/concepts/state.md.
+///
+///     struct total { int visits = 0; };
+///     struct visit {
+///       std::string page;
+///       static constexpr auto key = &visit::page;      // each page has an actor of its own
+///       using reply = total;
+///     };
+///     class page : public coppice::durable<total, visit> {
+///      public:
+///       total on(const visit&) { ++change().visits; return state(); }
+///     };
+///     ...
+///     coppice::ref<visit> pages = site.keyed<page>("pages");
+///
+/// A turn is one event with all that its handler waits for. Its changes are committed whole or not
+/// at all, and its reply and sends leave after the commit. A handler that throws changes nothing.
+///
+/// A handler may run more than once, which repeats its requests and its direct side effects
+/// (writing a file, sending mail). Include an identifier in each such request, so that the
+/// receiver can detect duplicates.
+///
+/// Sends are not stored: if the process is killed after the commit, they are lost. For a message
+/// that must arrive use `deliver` from runtime/queue/outbox.hpp.
 template <class State, class... Es>
 class durable : public actor<Es...> {
   static_assert(std::is_default_constructible_v<State> && std::is_aggregate_v<State>,
@@ -115,6 +118,7 @@ class durable : public actor<Es...> {
       "coppice: a durable actor handles one event at a time, so its events cannot be interleaved");
 
  public:
+  /// Marks the class as durable for the runtime. Programs do not use it.
   using durable_turns = detail::durable_turns;
 
  protected:

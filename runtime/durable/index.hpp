@@ -15,13 +15,6 @@
 #include <string>
 #include <vector>
 
-/// Finds the keys of a durable group by fields of their state. See docs/concepts/collections.md.
-///
-///     coppice::index_ref lockers =
-///         top.index<twin, &twin_state::region, &twin_state::online>("by-region", twins);
-///     api.get("/lockers", lockers);
-///     ...
-///     auto asked = ask(lockers, coppice::find_keys{.equal = {"north", false}}, 1s);
 namespace coppice {
 
 namespace detail {
@@ -68,8 +61,9 @@ class index_value {
   std::string bytes_;
 };
 
-/// One page of keys, ordered by the index's fields and then by key. Fails with `later` while the
-/// index is incomplete, and with `invalid` if a value does not fit its field.
+/// A request to an index for one page of keys, ordered by the index's fields and then by key.
+/// Fails with `later` while the index is incomplete, and with `invalid` if a value does not fit
+/// its field.
 struct find_keys {
   static constexpr bool idempotent = true;
   static constexpr std::uint32_t max_limit = 1'000;
@@ -86,7 +80,7 @@ struct key_count {
   bool has_more = false;  ///< the count has stopped at the limit
 };
 
-/// Counts what `find_keys` would find.
+/// A request to an index for the number of keys that `find_keys` would find.
 struct count_keys {
   static constexpr bool idempotent = true;
   static constexpr std::uint32_t max_limit = 1'000'000;
@@ -201,7 +195,17 @@ struct index_builder {
 
 }  // namespace detail
 
-/// What `children::index` returns: a `ref<find_keys, count_keys>` that can be a route's target.
+/// The address of an index, which finds the keys of a durable group by fields of their state. See
+/// docs/concepts/collections.md.
+///
+///     coppice::index_ref lockers =
+///         top.index<twin, &twin_state::region, &twin_state::online>("by-region", twins);
+///     api.get("/lockers", lockers);
+///     ...
+///     auto asked = ask(lockers, coppice::find_keys{.equal = {"north", false}}, 1s);
+///
+/// `children::index` returns it. It is a `ref<find_keys, count_keys>` that can be a route's
+/// target.
 using index_ref = detail::index_address;
 
 }  // namespace coppice

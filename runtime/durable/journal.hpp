@@ -7,20 +7,10 @@
 #include <string>
 #include <vector>
 
-/// A list of entries for each key of a durable group, to which handlers append. See
-/// docs/concepts/collections.md.
-///
-///     inline constexpr coppice::journal<entry> history{.name = "history", .max_entries = 50'000};
-///     class twin : public coppice::durable<twin_state, telemetry> {
-///      public:
-///       static constexpr auto collections = std::tuple{history};
-///       void on(const telemetry& t) { history.append(*this, entry{t.battery}); }
-///     };
-///     auto reader = top.journal_reader("history", twins, history);
 namespace coppice {
 
-/// `{.after = 100, .limit = 50}` reads oldest first. With `.before` or `.newest_first` it reads
-/// newest first. `limit` is 1 to 1,000, by default 100.
+/// Which entries of a journal to read. `{.after = 100, .limit = 50}` reads oldest first. With
+/// `.before` or `.newest_first` it reads newest first. `limit` is 1 to 1,000, by default 100.
 using journal_range = detail::entry_range;
 
 /// An entry of a journal, as it is read.
@@ -31,7 +21,7 @@ struct journal_entry {
   Entry value{};
 };
 
-/// Consecutive entries, up to the limit or 1 MiB.
+/// A page of a journal: consecutive entries, up to the limit or 1 MiB.
 template <class Entry>
 struct journal_page {
   std::vector<journal_entry<Entry>> entries{};
@@ -69,6 +59,17 @@ struct journal_page_builder {
 };
 }  // namespace detail
 
+/// A list of entries for each key of a durable group, to which handlers append. See
+/// docs/concepts/collections.md.
+///
+///     inline constexpr coppice::journal<entry> history{.name = "history", .max_entries = 50'000};
+///     class twin : public coppice::durable<twin_state, telemetry> {
+///      public:
+///       static constexpr auto collections = std::tuple{history};
+///       void on(const telemetry& t) { history.append(*this, entry{t.battery}); }
+///     };
+///     auto reader = top.journal_reader("history", twins, history);
+///
 /// List it in the actor's `collections`, and call its functions in that actor's handlers.
 template <class Entry>
 struct journal {

@@ -9,22 +9,16 @@
 #include <string_view>
 #include <vector>
 
-/// Pages through the keys of a group of durable actors, without starting any of them.
-///
-///     top.keyed<account>("accounts");
-///     coppice::ref<coppice::list_keys> keys = top.add<coppice::key_listing>("keys", "accounts");
-///
-/// A key is listed if it has committed state that is not erased. Pages are not one snapshot: a key
-/// that exists throughout is listed exactly once, one that is created or erased meanwhile at most
-/// once.
 namespace coppice {
 
+/// One page of the keys of a durable group: the reply to `list_keys` and `find_keys`.
 struct key_page {
   std::vector<std::string> keys;  ///< may be fewer than asked for, or none, before the last page
   std::string next;  ///< `after` for the next page; empty after the last page
 };
 
-/// Fails `invalid` if `limit` is out of range, and `timeout` while the store is unreachable.
+/// A request to a `key_listing` for one page of keys. Fails with `invalid` if `limit` is out of
+/// range, and with `timeout` while the store is unreachable.
 struct list_keys {
   static constexpr std::string_view name = "keys.list";
   static constexpr bool idempotent = true;
@@ -38,6 +32,15 @@ struct list_keys {
 
 extern template struct detail::wire_record<list_keys>;
 
+/// An actor that pages through the keys of a group of durable actors, without starting any of
+/// them.
+///
+///     top.keyed<account>("accounts");
+///     coppice::ref<coppice::list_keys> keys = top.add<coppice::key_listing>("keys", "accounts");
+///
+/// A key is listed if it has committed state that is not erased. Pages are not one snapshot: a key
+/// that exists throughout is listed exactly once, one that is created or erased meanwhile at most
+/// once.
 class key_listing : public actor<interleaved<list_keys>> {
  public:
   /// `group` is the id of a durable group that this node has added; otherwise the start fails.

@@ -16,8 +16,8 @@ struct poll_shards {
 };
 }  // namespace detail
 
-/// Lets a degraded mode depend on the store. This actor is unhealthy while its node finds a shard
-/// unreachable or full. See docs/concepts/overload.md.
+/// An actor that lets a degraded mode depend on the store. It is unhealthy while its node finds a
+/// shard unreachable or full. See docs/concepts/overload.md.
 ///
 ///     auto any = top.add<coppice::store_monitor>("store");
 ///     auto home = top.add<coppice::store_monitor>("home", 0);

@@ -8,16 +8,6 @@
 #include <string>
 #include <vector>
 
-/// An ordered map for each key of a durable group, whose rows are read and written one by one. See
-/// docs/concepts/collections.md.
-///
-///     inline constexpr coppice::table<std::string, parcel> parcels{.name = "parcels"};
-///     ...
-///     static constexpr auto collections = std::tuple{parcels};   // in the actor's class
-///     ...
-///     parcels.put(*this, code, parcel{3});                       // in a handler
-///     auto reading = parcels.get(*this, code);
-///     std::optional<parcel> found = co_await reading;
 namespace coppice {
 
 /// Which rows of a table to read.
@@ -35,13 +25,24 @@ struct table_row {
   Value value{};
 };
 
-/// Rows in the order of their keys, up to the limit or 1 MiB.
+/// A page of a table: rows in the order of their keys, up to the limit or 1 MiB.
 template <class Key, class Value>
 struct table_page {
   std::vector<table_row<Key, Value>> rows{};
   bool has_more = false;  ///< continue `after` the last row
 };
 
+/// An ordered map for each key of a durable group, whose rows are read and written one by one. See
+/// docs/concepts/collections.md.
+///
+///     inline constexpr coppice::table<std::string, parcel> parcels{.name = "parcels"};
+///     ...
+///     static constexpr auto collections = std::tuple{parcels};   // in the actor's class
+///     ...
+///     parcels.put(*this, code, parcel{3});                       // in a handler
+///     auto reading = parcels.get(*this, code);
+///     std::optional<parcel> found = co_await reading;
+///
 /// List it in the actor's `collections`, and call its functions in that actor's handlers. Writes
 /// commit with the turn, and reads include them.
 template <class Key, class Value>

@@ -3,15 +3,16 @@
 
 #include <coppice/supervision/children.hpp>
 
-/// Supervises another program like an actor. See docs/concepts/processes.md.
+namespace coppice {
+
+/// Describes another program, which `children::external` runs and supervises like an actor. See
+/// docs/concepts/processes.md.
 ///
 ///     top.external({.id = "ocr", .backoff = {}},
 ///                  {.command = {"ocrd", "--fast"}, .ready_line = "listening"});
 ///
-/// Its output goes to the log. Exit code 0 is a `normal` end, and any other end is a crash. A stop
-/// sends SIGTERM to its process group, and SIGKILL after the child's `shutdown`.
-namespace coppice {
-
+/// The program's output goes to the log. Exit code 0 is a `normal` end, and any other end is a
+/// crash. A stop sends SIGTERM to its process group, and SIGKILL after the child's `shutdown`.
 using external_options = detail::external_options;
 
 template <>

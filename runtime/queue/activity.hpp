@@ -9,21 +9,6 @@
 #include <type_traits>
 #include <utility>
 
-/// Activities: durable requests whose replies come back as events. They let a durable actor call an
-/// outside service, and keep serving meanwhile. See docs/concepts/activities.md.
-///
-///     activity_ref<charge> payments = top.activity<charge>("payments", cashiers);
-///
-///     class order : public durable<order_state, place, activity_result<charge>> {
-///       done on(const place& p) {
-///         start_activity(*this, payments_, charge{.card = p.card});
-///         return {};
-///       }
-///       done on(const activity_result<charge>& r) {
-///         change().is_paid = r.outcome && r.outcome->is_accepted;
-///         return {};
-///       }
-///     };
 namespace coppice {
 
 /// The address of the activities that `children::activity` has added. Cheap to copy, and valid on
@@ -115,10 +100,26 @@ struct handler_wrapper<stored_result<E>> {
 
 }  // namespace detail
 
-/// Stores `request` with the current turn. After the commit, the activity's worker gets it, with
-/// retries, and `from` gets exactly one `activity_result<E>`. The activities of one actor on one
-/// ref run one after the other. An empty `idempotency_key` is filled with one that all attempts
-/// share.
+/// Starts an activity: a durable request whose reply comes back as an event. It lets a durable
+/// actor call an outside service, and keep serving meanwhile. See docs/concepts/activities.md.
+///
+///     activity_ref<charge> payments = top.activity<charge>("payments", cashiers);
+///
+///     class order : public durable<order_state, place, activity_result<charge>> {
+///       done on(const place& p) {
+///         start_activity(*this, payments_, charge{.card = p.card});
+///         return {};
+///       }
+///       done on(const activity_result<charge>& r) {
+///         change().is_paid = r.outcome && r.outcome->is_accepted;
+///         return {};
+///       }
+///     };
+///
+/// The call stores `request` with the current turn. After the commit, the activity's worker gets
+/// it, with retries, and `from` gets exactly one `activity_result<E>`. The activities of one actor
+/// on one ref run one after the other. An empty `idempotency_key` is filled with one that all
+/// attempts share.
 ///
 /// If a backlog is full or the request cannot be stored, the turn is rolled back when it ends and
 /// its own request fails. Throws `bad_result` if `to` is empty.

@@ -10,20 +10,21 @@
 #include <string_view>
 #include <type_traits>
 
-/// A transactional outbox: a durable actor changes its state and tells others, in one commit. See
-/// docs/concepts/outbox.md.
+namespace coppice {
+
+/// Sends a message through the transactional outbox, so that a durable actor changes its state and
+/// tells others in one commit. See docs/concepts/outbox.md.
 ///
 ///     done on(const transfer& t) {
 ///       change().cents -= t.cents;
 ///       deliver(*this, accounts_, credit{t.to, t.cents});
 ///       return {};
 ///     }
-namespace coppice {
-
-/// Stores `event` with the current turn, and delivers it after the commit, whatever fails later. A
-/// durable actor, a queue in the store or a topic applies it exactly once, in order per sender and
-/// receiver; a queue or a topic passes that order on for each `key` only. A queue on a broker gets
-/// it at least once.
+///
+/// The call stores `event` with the current turn, and delivers it after the commit, whatever fails
+/// later. A durable actor, a queue in the store or a topic applies it exactly once, in order per
+/// sender and receiver; a queue or a topic passes that order on for each `key` only. A queue on a
+/// broker gets it at least once.
 ///
 /// If the receiver's backlog is full or the event cannot be stored, the turn is rolled back when it
 /// ends and its request fails. Throws `bad_result` if `to` is another kind of receiver.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
 /// Persistent queues. Include this header to use `children::queue`; see docs/concepts/queues.md.
 ///
 ///     struct paid {

@@ -1,6 +1,15 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// Reminders: timers of a durable actor that survive passivation, failover and restarts. See
+/// docs/concepts/timers.md.
+///
+/// Each function takes effect when the current turn is committed. A reminder replaces an earlier
+/// one with its name, never fires early, and its handler's effect is committed once. `erase()`
+/// cancels all. A name has 1 to 100 bytes, and an actor has at most 1,000 reminders; beyond that
+/// the turn is rolled back and its request fails.
+
 #include <coppice/actors/detail/any_argument.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/durable.hpp>
@@ -9,15 +18,6 @@
 #include <chrono>
 #include <string_view>
 
-/// Reminders: timers of a durable actor that survive passivation, failover and restarts. See
-/// docs/concepts/timers.md.
-///
-///     remind_at(*this, "end", auction_ends, time_is_up{});
-///
-/// Each function takes effect when the current turn is committed. A reminder replaces an earlier
-/// one with its name, never fires early, and its handler's effect is committed once. `erase()`
-/// cancels all. A name has 1 to 100 bytes, and an actor has at most 1,000 reminders; beyond that
-/// the turn is rolled back and its request fails.
 namespace coppice {
 
 namespace detail {
@@ -41,7 +41,12 @@ void remind(durable<State, Es...>& actor, const reminder_time& when, const E& ev
 
 }  // namespace detail
 
-/// Delivers `event` to this actor at the wall time `when`, or at once if that has passed. In
+/// Sets a reminder: a timer that survives passivation, failover and restarts. See
+/// docs/concepts/timers.md.
+///
+///     remind_at(*this, "end", auction_ends, time_is_up{});
+///
+/// It delivers `event` to this actor at the wall time `when`, or at once if that has passed. In
 /// `started()`, the same time and event as before leave the reminder and its attempts alone.
 template <class E, class Duration, class State, class... Es>
 void remind_at(durable<State, Es...>& actor, std::string_view name,
@@ -49,16 +54,17 @@ void remind_at(durable<State, Es...>& actor, std::string_view name,
   detail::remind(actor, {name, detail::reminder_ms(when.time_since_epoch()), 0, false}, event);
 }
 
-/// In `started()`, it postpones a reminder with the same event only if that is not due yet.
+/// Sets a reminder that delivers `event` to this actor after `delay`. In `started()`, it postpones
+/// a reminder with the same event only if that is not due yet.
 template <class E, class State, class... Es>
 void remind_after(durable<State, Es...>& actor, std::string_view name,
                   std::chrono::milliseconds delay, const E& event) {
   detail::remind(actor, {name, detail::reminder_due_in(actor, delay), 0, false, true}, event);
 }
 
-/// First fires after one period, which is 10 ms or more. After several missed periods it fires
-/// once. In `started()`, the same period and event as before leave the reminder's schedule alone,
-/// so that activations do not postpone it.
+/// Sets a periodic reminder. It first fires after one period, which is 10 ms or more. After
+/// several missed periods it fires once. In `started()`, the same period and event as before leave
+/// the reminder's schedule alone, so that activations do not postpone it.
 template <class E, class State, class... Es>
 void remind_every(durable<State, Es...>& actor, std::string_view name,
                   std::chrono::milliseconds period, const E& event) {
@@ -66,21 +72,25 @@ void remind_every(durable<State, Es...>& actor, std::string_view name,
                  event);
 }
 
-/// Like `remind_every`, at the times of `{.cron = "30 2 * * *", .zone = "Europe/Berlin"}`. The
-/// default zone is UTC. A wrong expression or zone refuses the turn with `invalid`.
+/// Sets a calendar reminder, which works like `remind_every` but fires at the times of a cron
+/// expression. The default zone is UTC. A wrong expression or zone refuses the turn with
+/// `invalid`.
+///
+///     remind_on(*this, "report", {.cron = "30 2 * * *", .zone = "Europe/Berlin"}, report{});
 template <class E, class State, class... Es>
 void remind_on(durable<State, Es...>& actor, std::string_view name,
                const detail::calendar_time& when, const E& event) {
   detail::remind(actor, {name, 0, 0, true, false, &when}, event);
 }
 
-/// Returns whether there was such a reminder.
+/// Cancels the reminder with this name. Returns whether there was one.
 template <class State, class... Es>
 bool cancel_reminder(durable<State, Es...>& actor, std::string_view name) {
   return detail::cancel_stored_reminder(detail::durable_turns::persister_of(actor), name);
 }
 
-/// A reminder exists until its handler has succeeded.
+/// Whether this actor has a reminder with this name. A one-time reminder exists until its handler
+/// has succeeded.
 template <class State, class... Es>
 bool has_reminder(durable<State, Es...>& actor, std::string_view name) {
   return detail::has_stored_reminder(detail::durable_turns::persister_of(actor), name);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
 /// Publish and subscribe. Include this header to use `children::topic`; see
 /// docs/concepts/topics.md.
 ///

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// Cluster singletons, under the names of earlier releases. See singleton.hpp for the standard
+/// names.
+
 #include <coppice/actors/detail/construction.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/runtime/durable/durable.hpp>
@@ -18,19 +22,6 @@
 #include <type_traits>
 #include <utility>
 
-/// A cluster singleton: one actor in the whole cluster. See singleton.hpp for the standard names.
-///
-/// Two instances never start handling an event at the same time. However, a paused instance may
-/// still finish a side effect after its successor has started: a machine that was suspended inside
-/// a handler completes its system call on resume, before any thread checks a clock. Use `term()` as
-/// a fencing token: send it with each such operation, and have the receiver reject a term lower
-/// than one it has seen.
-///
-///     class nightly : public coppice::single_actor<tick> {
-///      public:
-///       void on(const tick&) { send(bills_, charge_all{today(), term()}); }
-///     };
-///     top.single<nightly>("nightly", bills);
 namespace coppice {
 
 namespace detail {
@@ -42,7 +33,21 @@ struct fencing_token_access;
 
 }  // namespace detail
 
-/// Base class for a singleton that needs its fencing token. Other singletons can be plain actors.
+/// The base class of a cluster singleton that needs its fencing token. A singleton is one actor in
+/// the whole cluster; one that needs no token can be a plain actor. The standard name of this
+/// class is `singleton_actor`.
+///
+///     class nightly : public coppice::single_actor<tick> {
+///      public:
+///       void on(const tick&) { send(bills_, charge_all{today(), term()}); }
+///     };
+///     top.single<nightly>("nightly", bills);
+///
+/// Two instances never start handling an event at the same time. However, a paused instance may
+/// still finish a side effect after its successor has started: a machine that was suspended inside
+/// a handler completes its system call on resume, before any thread checks a clock. Use `term()`
+/// as a fencing token: send it with each such operation, and have the receiver reject a term lower
+/// than one it has seen.
 template <class... Es>
 class single_actor : public actor<Es...> {
  protected:

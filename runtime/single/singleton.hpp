@@ -1,23 +1,26 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// Cluster singletons, under their standard names.
+///
+/// Programs of earlier releases may use these names themselves, so the headers of those releases
+/// must not include this one.
+
 #include <coppice/runtime/single/single.hpp>
 
 #include <cstdint>
 
-/// A cluster singleton: one actor in the whole cluster. See `children::singleton`.
+namespace coppice {
+
+/// The base class of a cluster singleton that needs its fencing token. A singleton is one actor in
+/// the whole cluster; one that needs no token can be a plain actor. See `children::singleton`.
 ///
 ///     class nightly : public coppice::singleton_actor<tick> {
 ///      public:
 ///       void on(const tick&) { send(bills_, charge_all{today(), fencing_token(*this)}); }
 ///     };
 ///     top.singleton<nightly>("nightly", bills);
-///
-/// Programs of earlier releases may use these names themselves, so the headers of those releases
-/// must not include this one.
-namespace coppice {
-
-/// Base class for a singleton that needs its fencing token. Other singletons can be plain actors.
 template <class... Es>
 using singleton_actor = single_actor<Es...>;
 

@@ -12,15 +12,6 @@
 #include <optional>
 #include <string>
 
-/// A store for tests of durable actors, queues and singletons in virtual time.
-///
-///     coppice::testing::executor run;
-///     coppice::testing::memory_store store;
-///     store.connect(run);
-///     std::optional<coppice::supervised_tree> bank{std::in_place, run.system(), "bank", build};
-///     ...
-///     store.crash(run, *bank);                       // as if the process were killed
-///     bank.emplace(run.system(), "bank", build);     // finds what was committed
 namespace coppice {
 
 namespace store {
@@ -41,6 +32,7 @@ struct store_batching {
   std::size_t max_reads_per_reply = 4'096;  ///< a batch's further reads are sent again
 };
 
+/// The options of a `memory_store`: its simulated latency and faults, its batching and its shards.
 struct memory_store_options {
   std::uint64_t seed = 0;  ///< of latencies and lost replies
   /// A request and its reply each take a random time up to this. 0: no virtual time passes.
@@ -54,6 +46,16 @@ struct memory_store_options {
   std::size_t shards = 1;
 };
 
+/// A store for tests of durable actors, queues and singletons in virtual time.
+///
+///     coppice::testing::executor run;
+///     coppice::testing::memory_store store;
+///     store.connect(run);
+///     std::optional<coppice::supervised_tree> bank{std::in_place, run.system(), "bank", build};
+///     ...
+///     store.crash(run, *bank);                       // as if the process were killed
+///     bank.emplace(run.system(), "bank", build);     // finds what was committed
+///
 /// Its records survive the trees, executors and simulated processes that use it. Use it on the
 /// test's thread only.
 class memory_store {
