@@ -37,15 +37,15 @@ struct backoff {
   constexpr operator detail::retry_options() const noexcept;
 };
 
-/// Named by actors/retry.hpp. The defaults are those of `backoff`.
+/// The delays and the number of retries. actors/retry.hpp declares its name in `coppice`.
 struct detail::retry_options {
   /// The delay after the first failure. 1 ms to 1 h.
-  std::chrono::milliseconds initial_delay = backoff{}.first;
+  std::chrono::milliseconds initial_delay{100};
   /// `initial_delay` to 24 h.
-  std::chrono::milliseconds max_delay = backoff{}.most;
+  std::chrono::milliseconds max_delay = std::chrono::seconds{10};
   /// 1 to 1,000,000. A queue makes this many attempts. A guard and a supervisor make this many
   /// after the first failure.
-  std::uint32_t max_attempts = backoff{}.tries;
+  std::uint32_t max_attempts = 10;
 
   bool operator==(const retry_options&) const = default;
   constexpr bool operator==(const backoff& other) const noexcept {

@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+/// @file
+/// The HTTP listener under its standard names. Programs of earlier releases may use these names
+/// themselves, so the headers of those releases must not include this one.
+
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/supervision/detail/options.hpp>
 
@@ -9,30 +13,23 @@
 #include <cstdint>
 #include <string>
 
-/// The HTTP listener, which turns requests into asks. door.hpp describes its behaviour.
-///
-///     top.add<coppice::http::listener>({.id = "listener", .backoff = {}},
-///                                      coppice::http::listener_options{.address = "0.0.0.0:80"},
-///                                      greeters);
-///
-/// Programs of earlier releases may use these names themselves, so the headers of those releases
-/// must not include this one.
 namespace coppice::http {
 
+/// The address and the limits of an HTTP `listener`.
 struct listener_options {
   /// `host:port`. Port 0 selects a free port; see `get_listener_state`.
-  std::string address = detail::spec_default(&door_options::address);
+  std::string address = "127.0.0.1:8080";
   /// Maximum open connections. A further one replaces an idle one, or gets 503. 1 to 60,000.
-  std::size_t connections = detail::spec_default(&door_options::connections);
+  std::size_t connections = 1'000;
   /// Maximum requests in flight; the others wait on their connections. 1 to 60,000.
-  std::uint32_t max_in_flight = detail::spec_default(&door_options::in_hand);
+  std::uint32_t max_in_flight = 256;
   /// A longer body is rejected with 413. Each connection may use this much memory.
-  std::size_t body_bytes = detail::spec_default(&door_options::body_bytes);
+  std::size_t body_bytes = std::size_t{1024} * 1024;
   /// The time limit for receiving a request, and again for answering it. 10 ms to 24 h.
-  std::chrono::milliseconds deadline = detail::spec_default(&door_options::deadline);
+  std::chrono::milliseconds deadline = std::chrono::seconds{30};
   /// How long a request may wait because `max_in_flight` is reached. After that it gets 503. 1 ms
   /// to 24 h; 0: until its deadline.
-  std::chrono::milliseconds max_wait = detail::spec_default(&door_options::max_wait);
+  std::chrono::milliseconds max_wait{0};
   /// PEM files: the certificate followed by its intermediates, and the key without a passphrase.
   /// If set, the port serves only TLS 1.3. New connections use replaced files.
   std::string tls_certificate{}, tls_key{};
@@ -49,11 +46,18 @@ struct listener_options {
   }
 };
 
-/// The actor. It is constructed from `listener_options` and a `ref<request>`.
+/// An actor that listens for HTTP requests, and asks a `ref<request>` for each response.
+///
+///     top.add<coppice::http::listener>({.id = "listener", .backoff = {}},
+///                                      coppice::http::listener_options{.address = "0.0.0.0:80"},
+///                                      greeters);
+///
+/// The class `door` describes its statuses, and how it stops.
 using listener = door;
 
 /// Asks a listener for its address and its counters.
 using get_listener_state = look_at_door;
+/// The reply to `get_listener_state`: the address in use, and the counters.
 using listener_state = door_state;
 
 }  // namespace coppice::http
