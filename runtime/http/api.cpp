@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/admin/api_changes_private.hpp>
+#include <coppice/runtime/http/admin/api_reports_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/http/api_authorisation_private.hpp>
 #include <coppice/runtime/http/api_inspection_private.hpp>
 #include <coppice/runtime/http/api_support_private.hpp>
 #include <coppice/runtime/http/api_tails_private.hpp>
 #include <coppice/runtime/http/followers_private.hpp>
-#include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <algorithm>
@@ -28,12 +29,6 @@ constexpr std::string_view all_paths =
     "/api/catalog, /api/accept, /api/state/migrate, /api/state/erase, "
     "/api/waiting, /api/waiting/retry, /api/state/find, /api/state/pending, "
     "/api/quarantine, /api/tail, /health/identity, /api/drain and /api/undrain";
-
-json::array as_array(const std::vector<std::string>& texts) {
-  json::array all;
-  for (const std::string& text : texts) all.emplace_back(to_utf8(text));
-  return all;
-}
 
 json::object as_object(const health_report& health) {
   json::object body{{"ready", health.ready}, {"reasons", as_array(health.reasons)}};
@@ -89,6 +84,11 @@ void add_modes(const mode_report& report, json::object& body) {
   if (!report.overloaded.empty()) body["overloaded"] = as_array(report.overloaded);
 }
 
+template <audited_route* Route, class Implementation>
+response with_audit(Implementation& me, const request& asked) {
+  return serve_audited(Route, me.node, me.tell, asked);
+}
+
 }  // namespace
 
 struct api::implementation {
@@ -106,25 +106,10 @@ struct api::implementation {
   response follow(const request& asked);
   response members();
   response kill(const request& asked);
-  response groups();
-  response queues();
-  response topics();
-  response change_topic(const request& asked);
-  response catalog(const request& asked);
-  response migrate_state(const request& asked);
-  response erase_state(const request& asked);
-  response set_mode(const request& asked);
-  response cut(const request& asked);
-  response crashes();
-  response change_quarantine(const request& asked);
-  /// What is done to this node itself. `doing`: the answer's key.
-  response steer(const request& asked, const char* action, const char* doing,
-                 result<void> (node_view::*how)());
 
   node_view& node;
   const audit tell;
   const std::string cluster;
-  const inspection_routes stored{node, tell};
   std::mutex guard;
   followers streams;
   tail_route tails;
@@ -150,51 +135,34 @@ response api::operator()(const request& asked) {
       {"GET", "/api/tail", false, [](auto& me, const auto& r) { return me.tails(r); }},
       {"GET", "/api/members", false, [](auto& me, const auto&) { return me.members(); }},
       {"POST", "/api/kill", false, [](auto& me, const auto& r) { return me.kill(r); }},
-      {"GET", "/api/groups", false, [](auto& me, const auto&) { return me.groups(); }},
-      {"GET", "/api/queues", false, [](auto& me, const auto&) { return me.queues(); }},
-      {"GET", "/api/letters", false, [](auto& me, const auto& r) { return me.stored.letters(r); }},
-      {"POST", "/api/queue", false,
-       [](auto& me, const auto& r) { return me.stored.change_queue(r); }},
-      {"GET", "/api/waiting", false, [](auto& me, const auto& r) { return me.stored.waiting(r); }},
-      {"POST", "/api/waiting/retry", false,
-       [](auto& me, const auto& r) { return me.stored.retry_waiting(r); }},
-      {"GET", "/api/topics", false, [](auto& me, const auto&) { return me.topics(); }},
-      {"POST", "/api/topic", false, [](auto& me, const auto& r) { return me.change_topic(r); }},
-      {"POST", "/api/mode", false, [](auto& me, const auto& r) { return me.set_mode(r); }},
-      {"POST", "/api/cut", false, [](auto& me, const auto& r) { return me.cut(r); }},
-      {"GET", "/api/crashes", false, [](auto& me, const auto&) { return me.crashes(); }},
-      {"POST", "/api/quarantine", false,
-       [](auto& me, const auto& r) { return me.change_quarantine(r); }},
-      {"GET", "/api/catalog", false, [](auto& me, const auto& r) { return me.catalog(r); }},
-      {"POST", "/api/accept", false,
-       [](auto& me, const auto& r) {
-         return me.steer(r, "accept", "accepted", &node_view::accept_unreadable);
-       }},
-      {"POST", "/api/state/migrate", false,
-       [](auto& me, const auto& r) { return me.migrate_state(r); }},
-      {"POST", "/api/state/erase", false,
-       [](auto& me, const auto& r) { return me.erase_state(r); }},
+      {"GET", "/api/groups", false, [](auto& me, const auto&) { return report_groups(me.node); }},
+      {"GET", "/api/queues", false, [](auto& me, const auto&) { return report_queues(me.node); }},
+      {"GET", "/api/letters", false,
+       [](auto& me, const auto& r) { return show_letters(me.node, me.tell, r); }},
+      {"POST", "/api/queue", false, with_audit<change_queue>},
+      {"GET", "/api/waiting", false,
+       [](auto& me, const auto& r) { return show_waiting(me.node, r); }},
+      {"POST", "/api/waiting/retry", false, with_audit<retry_waiting>},
+      {"GET", "/api/topics", false, [](auto& me, const auto&) { return report_topics(me.node); }},
+      {"POST", "/api/topic", false, with_audit<change_topic>},
+      {"POST", "/api/mode", false, with_audit<set_mode>},
+      {"POST", "/api/cut", false, with_audit<cut_link>},
+      {"GET", "/api/crashes", false, [](auto& me, const auto&) { return report_crashes(me.node); }},
+      {"POST", "/api/quarantine", false, with_audit<change_quarantine>},
+      {"GET", "/api/catalog", false,
+       [](auto& me, const auto& r) { return report_catalog(me.node, r); }},
+      {"POST", "/api/accept", false, with_audit<accept_unreadable>},
+      {"POST", "/api/state/migrate", false, with_audit<migrate_state>},
+      {"POST", "/api/state/erase", false, with_audit<erase_state>},
       // They change nothing, but only a POST requires an admin.
-      {"POST", "/api/state/list", false,
-       [](auto& me, const auto& r) { return me.stored.list_state(r); }},
-      {"POST", "/api/state/find", false,
-       [](auto& me, const auto& r) { return me.stored.list_state(r); }},
-      {"POST", "/api/state/get", false,
-       [](auto& me, const auto& r) { return me.stored.get_state(r); }},
-      {"POST", "/api/state/pending", false,
-       [](auto& me, const auto& r) { return me.stored.pending_work(r); }},
-      {"POST", "/api/stop", false,
-       [](auto& me, const auto& r) { return me.steer(r, "stop", "stopping", &node_view::stop); }},
-      {"POST", "/api/restart", false,
-       [](auto& me, const auto& r) {
-         return me.steer(r, "restart", "restarting", &node_view::restart);
-       }},
-      {"POST", "/api/drain", false,
-       [](auto& me, const auto& r) { return me.steer(r, "drain", "draining", &node_view::drain); }},
-      {"POST", "/api/undrain", false,
-       [](auto& me, const auto& r) {
-         return me.steer(r, "undrain", "undrained", &node_view::undrain);
-       }},
+      {"POST", "/api/state/list", false, with_audit<list_state>},
+      {"POST", "/api/state/find", false, with_audit<find_state>},
+      {"POST", "/api/state/get", false, with_audit<get_state>},
+      {"POST", "/api/state/pending", false, with_audit<pending_work>},
+      {"POST", "/api/stop", false, with_audit<stop_node>},
+      {"POST", "/api/restart", false, with_audit<restart_node>},
+      {"POST", "/api/drain", false, with_audit<drain_node>},
+      {"POST", "/api/undrain", false, with_audit<undrain_node>},
   };
   for (const entry& e : entries) {
     if (asked.path != e.path) continue;
@@ -341,311 +309,5 @@ response api::implementation::kill(const request& asked) {
   tell({"kill", path, who(asked), true, "done"});
   return as_json({{"killed", path}});
 }
-
-response api::implementation::groups() {
-  const group_report report = node.groups();
-  json::array all;
-  for (const group_row& g : report.groups) {
-    json::array places;
-    for (const group_row::place& p : g.places)
-      places.push_back(json::object{{"node", p.node}, {"copies", p.copies}, {"state", p.state}});
-    json::object row{{"path", to_utf8(g.path)},     {"copies", g.copies},
-                     {"running", g.running},        {"in_hand", g.in_hand},
-                     {"elsewhere", g.elsewhere},    {"waiting", g.waiting},
-                     {"places", std::move(places)}, {"sent_again", g.sent_again}};
-    if (g.is_singleton) row["singleton"] = true;
-    if (g.last_asks > 0)
-      row["last_failover"] = json::object{{"asks", g.last_asks},
-                                          {"slowest_us", g.last_slowest.count()},
-                                          {"ago_ms", g.last_ago.count()}};
-    all.push_back(std::move(row));
-  }
-  return as_json({{"node", node.status().name},
-                  {"draining", report.draining},
-                  {"left", report.left},
-                  {"noticed_ms", {report.noticed_first.count(), report.noticed_last.count()}},
-                  {"groups", std::move(all)}});
-}
-
-response api::implementation::queues() {
-  json::array all;
-  for (const queue_row& q : node.queues()) {
-    json::object row{
-        {"queue", q.queue},           {"waiting", q.waiting}, {"aside", q.aside},
-        {"in_hand", q.in_hand},       {"dead", q.dead},       {"oldest_ms", q.oldest.count()},
-        {"per_second", q.per_second}, {"paused", q.paused},   {"missing_lanes", q.missing},
-        {"partitions", q.partitions}};
-    if (!q.missing_role.empty()) row["missing_role"] = to_utf8(q.missing_role);
-    if (q.on_kafka) row["lag"] = q.lag ? json::value(*q.lag) : json::value{};
-    all.push_back(std::move(row));
-  }
-  json::object body{{"node", node.status().name}, {"queues", std::move(all)}};
-  if (const auto warnings = node.queue_warnings(); !warnings.empty())
-    body["warnings"] = as_array(warnings);
-  return as_json(body);
-}
-
-response api::implementation::topics() {
-  const auto found = node.topics();
-  if (!found) return refusal_of(found.error());
-  json::array all, running;
-  for (const topic_row& t : *found) {
-    json::array subscriptions;
-    for (const topic_row::subscription& s : t.subscriptions)
-      subscriptions.push_back(json::object{{"subscription", to_utf8(s.name)},
-                                           {"declared", s.declared},
-                                           {"served", s.served},
-                                           {"removing", s.removing},
-                                           {"waiting", s.waiting},
-                                           {"more", s.more}});
-    all.push_back(
-        json::object{{"topic", to_utf8(t.topic)}, {"subscriptions", std::move(subscriptions)}});
-  }
-  for (const member& m : node.members())
-    if (m.opinion == "up" || m.opinion == "suspect") running.emplace_back(m.name);
-  return as_json({{"topics", std::move(all)}, {"running", std::move(running)}});
-}
-
-response api::implementation::change_topic(const request& asked) {
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string topic = value_of(texts, "topic"), name = value_of(texts, "subscription");
-  if (why.empty() && (topic.empty() || name.empty() || value_of(texts, "action") != "unsubscribe"))
-    why = "the body needs a topic, a subscription and the action `unsubscribe`";
-  if (!why.empty()) {
-    tell({"topic", topic, who(asked), true, why});
-    return refusal(400, why, R"({"topic":"bids","subscription":"mail","action":"unsubscribe"})");
-  }
-  const auto step = node.unsubscribe(topic, name);
-  tell({"unsubscribe", topic + ' ' + name, who(asked), true,
-        !step        ? step.error().message()
-        : step->done ? "done"
-                     : "in progress, " + std::to_string(step->discarded) + " messages discarded"});
-  if (!step) return refusal_of(step.error());
-  return as_json({{"done", step->done},
-                  {"wait_ms", step->wait.count()},
-                  {"discarded", step->discarded},
-                  {"rows_kept", step->rows_kept}});
-}
-
-response api::implementation::catalog(const request& asked) {
-  auto report = node.catalog(value_of(asked.query, "store") == "true");
-  if (!report) return refusal_of(report.error());
-  return {.content_type = "application/msgpack", .body = std::move(*report)};
-}
-
-response api::implementation::migrate_state(const request& asked) {
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string group = value_of(texts, "group"), after = value_of(texts, "after"),
-                    action = value_of(texts, "action");
-  if (why.empty() && (group.empty() || (action != "convert" && action != "refresh")))
-    why = "the body needs a group, and the action `convert` or `refresh`";
-  const auto record = [&](std::string outcome) {
-    tell({"state/migrate", group, who(asked), true, std::move(outcome)});
-  };
-  if (!why.empty()) {
-    record(why);
-    return refusal(400, why, R"({"group":"pages","action":"convert","after":"ab"})");
-  }
-  if (action == "refresh") {
-    const auto is_done =
-        node.refresh_catalog(group, after.empty(), value_of(texts, "drained") == "true");
-    if (!is_done || *is_done) record(is_done ? "done" : is_done.error().message());
-    return is_done ? as_json({{"next", *is_done ? "" : "more"}}) : refusal_of(is_done.error());
-  }
-  const auto step = node.migrate_state(group, key_from_text(after));
-  if (!step || step->converted > 0)
-    record(step ? "in progress, records converted: " + std::to_string(step->converted)
-                : step.error().message());
-  if (!step) return refusal_of(step.error());
-  json::array failures;
-  for (const auto& [key, cause] : step->failures)
-    failures.push_back(json::object{{"key", key_to_text(key)}, {"why", to_utf8(cause)}});
-  return as_json({{"examined", step->examined},
-                  {"converted", step->converted},
-                  {"failures", std::move(failures)},
-                  {"next", key_to_text(step->next)}});
-}
-
-response api::implementation::erase_state(const request& asked) {
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string group = value_of(texts, "group"), key = key_from_text(value_of(texts, "key")),
-                    action = value_of(texts, "action");
-  if (why.empty() && (group.empty() || key.empty() || (action != "erase" && action != "reload")))
-    why = "the body needs a group, a key, and the action `erase` or `reload`";
-  const auto done = why.empty() ? node.erase_state(group, key, action == "reload")
-                                : result<void>{error{errc::invalid, why}};
-  tell({action == "reload" ? "state/reload" : "state/erase", group + ' ' + key_to_text(key),
-        who(asked), true, done ? "done" : done.error().message()});
-  return done ? as_json({{"key", key_to_text(key)}}) : refusal_of(done.error());
-}
-
-response api::implementation::set_mode(const request& asked) {
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string mode = value_of(texts, "mode"), set = value_of(texts, "set");
-  const auto stamp =
-      texts.contains("stamp") ? number_in(texts.at("stamp")) : std::optional<std::uint64_t>{0};
-  if (why.empty() && (mode.empty() || set.empty())) why = "the body needs `mode` and `set`";
-  if (why.empty() && !stamp) why = "`stamp` must be a positive number";
-  const auto outcome = why.empty() ? node.set_mode({mode, set, stamp.value_or(0)})
-                                   : result<override_outcome>{error{errc::invalid, why}};
-  if (!outcome) why = to_string(outcome.error().why());
-  tell({"mode", mode + ' ' + set, who(asked), true, outcome ? "done" : why});
-  if (!outcome && outcome.error().code() == errc::invalid)
-    return refusal(400, why, R"({"mode":"basic","set":"on"})");
-  if (!outcome) return refusal_of(outcome.error());
-  json::object body{{"mode", mode},
-                    {"set", set},
-                    {"stamp", std::to_string(outcome->made.stamp)},
-                    {"declared", outcome->declared},
-                    {"saved", outcome->not_saved.empty()}};
-  if (!outcome->not_saved.empty()) body["warning"] = to_utf8(outcome->not_saved);
-  return as_json(body);
-}
-
-response api::implementation::cut(const request& asked) {
-  constexpr std::uint64_t longest_ms = 600'000;
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string from = value_of(texts, "from"), text = value_of(texts, "ms");
-  const auto ms = text == "0" ? std::optional<std::uint64_t>{0} : number_in(text);
-  if (why.empty() && (from.empty() || !ms || *ms > longest_ms))
-    why = "the body needs `from`, and `ms` from 0 to " + std::to_string(longest_ms);
-  if (!why.empty()) {
-    tell({"cut", from, who(asked), true, why});
-    return refusal(400, why, R"({"from":"beta","ms":"3000"})");
-  }
-  const auto done = node.cut(from, std::chrono::milliseconds{ms.value_or(0)});
-  tell(
-      {"cut", from + ' ' + text + " ms", who(asked), true, done ? "done" : done.error().message()});
-  if (!done) return refusal_of(done.error());
-  return as_json({{"cut", from}});
-}
-
-response api::implementation::crashes() {
-  const crash_listing all = node.crashes();
-  json::array reports, entries;
-  for (const crash_listing::report& r : all.reports)
-    reports.push_back(json::object{{"id", r.id},
-                                   {"node", to_utf8(r.node)},
-                                   {"at_ms", r.at_ms},
-                                   {"signal", to_utf8(r.signal)},
-                                   {"actor", to_utf8(r.actor)},
-                                   {"label", to_utf8(r.label)},
-                                   {"key", to_utf8(r.key)},
-                                   {"event", to_utf8(r.event)},
-                                   {"text", to_utf8(r.text)},
-                                   {"resolved", r.resolved},
-                                   {"stack", as_array(r.stack)}});
-  for (const crash_listing::entry& e : all.quarantine)
-    entries.push_back(
-        json::object{{"report", e.report},
-                     {"scope", e.scope},
-                     {"group", to_utf8(e.group)},
-                     {"key", to_utf8(e.key)},
-                     {"event", to_utf8(e.event)},
-                     {"crashes", e.crashes},
-                     {"trial_in_ms", e.trial_in_ms ? json::value(*e.trial_in_ms) : json::value{}}});
-  return as_json({{"crashes", std::move(reports)}, {"quarantine", std::move(entries)}});
-}
-
-response api::implementation::change_quarantine(const request& asked) {
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string report = value_of(texts, "report");
-  if (why.empty() && (report.empty() || value_of(texts, "action") != "release"))
-    why = "the body needs the action `release`, and a report's id or `all`";
-  if (!why.empty()) {
-    tell({"quarantine", report, who(asked), true, why});
-    return refusal(400, why, R"({"action":"release","report":"all"})");
-  }
-  const auto ended = node.release_quarantine(report == "all" ? "" : report);
-  tell({"release", report, who(asked), true, ended ? "done" : ended.error().message()});
-  if (!ended) return refusal_of(ended.error());
-  return as_json({{"released", *ended}});
-}
-
-response api::implementation::steer(const request& asked, const char* action, const char* doing,
-                                    result<void> (node_view::*how)()) {
-  const std::string me = node.status().name;
-  std::string why;
-  const auto texts = texts_in(asked.body, why);
-  const std::string whom = texts ? value_of(*texts, "node") : std::string{};
-  unsigned status = 0;
-  if (!texts) status = 400;
-  else if (!whom.empty() && whom != me) {
-    status = 409;
-    why = "this is the node '" + me + "', not '" + whom + "'";
-  }
-  if (status) {
-    tell({action, whom.empty() ? me : whom, who(asked), true, why});
-    return refusal(status, why, R"({} or {"node":")" + me + "\"}");
-  }
-  const auto done = (node.*how)();
-  tell({action, me, who(asked), true, done ? "done" : done.error().message()});
-  if (!done) return refusal_of(done.error());
-  return as_json({{doing, me}}, 202);
-}
-
-namespace {
-
-result<void> cannot() { return error{errc::invalid, "this node does not support the operation"}; }
-
-}  // namespace
-
-result<void> node_view::drain() { return cannot(); }
-result<void> node_view::undrain() { return cannot(); }
-result<void> node_view::restart() { return cannot(); }
-result<std::vector<letter_row>> node_view::letters(const std::string&, std::uint64_t) {
-  return cannot().error();
-}
-result<std::uint64_t> node_view::change_queue(const std::string&, const std::string&,
-                                              std::uint64_t) {
-  return cannot().error();
-}
-result<state_keys_page> node_view::state_keys(const std::string&, const std::string&,
-                                              const std::string&, std::uint32_t) {
-  return cannot().error();
-}
-result<std::string> node_view::state_json(const std::string&, const std::string&) {
-  return cannot().error();
-}
-result<removal_step> node_view::unsubscribe(const std::string&, const std::string&) {
-  return cannot().error();
-}
-result<std::uint64_t> node_view::release_quarantine(const std::string&) { return cannot().error(); }
-result<std::string> node_view::catalog(bool) { return cannot().error(); }
-result<void> node_view::accept_unreadable() { return cannot(); }
-result<migration_step> node_view::migrate_state(const std::string&, const std::string&) {
-  return cannot().error();
-}
-result<bool> node_view::refresh_catalog(const std::string&, bool, bool) { return cannot().error(); }
-result<void> node_view::erase_state(const std::string&, const std::string&, bool) {
-  return cannot();
-}
-result<queue_change> node_view::apply_to_queue(const std::string& queue, const std::string& action,
-                                               std::uint64_t number) {
-  const auto changed = change_queue(queue, action, number);
-  if (!changed) return changed.error();
-  return queue_change{*changed};
-}
-result<std::string> node_view::waiting_json(const waiting_selection&) { return cannot().error(); }
-result<queue_change> node_view::retry_waiting(const waiting_selection&) { return cannot().error(); }
-result<std::string> node_view::pending_json(const std::string&, const std::string&) {
-  return cannot().error();
-}
-result<state_keys_page> node_view::index_keys(const std::string&, const std::vector<std::string>&,
-                                              const std::string&, const std::string&,
-                                              std::uint32_t) {
-  return cannot().error();
-}
-result<std::shared_ptr<detail::actor_tail>> node_view::open_tail(const std::string&) {
-  return cannot().error();
-}
-result<void> node_view::cut(const std::string&, std::chrono::milliseconds) { return cannot(); }
-result<override_outcome> node_view::set_mode(const override_row&) { return cannot().error(); }
 
 }  // namespace coppice::http

@@ -48,11 +48,38 @@ std::vector<std::string> equal_values_in(const std::map<std::string, std::string
   return values;
 }
 
+audited_response list_keys(node_view& node, posted_body& body, bool in_index) {
+  const std::string group = body["group"];
+  const audited_response::attempt what{"state/list", group};
+  const auto limit = number_in(body.fields().contains("limit") ? body["limit"] : "1000");
+  body.require(!group.empty() && limit,
+               "the body needs a group, and `limit` must be a positive number");
+  if (!body.mistake().empty())
+    return audited_response::refused(
+        what, body, R"({"group":"pages","prefix":"a","after":"ab","limit":"100"})");
+  const std::string prefix = key_from_text(body["prefix"]), after = key_from_text(body["after"]);
+  const auto count =
+      static_cast<std::uint32_t>(std::min<std::uint64_t>(limit.value_or(0), UINT32_MAX));
+  const auto page =
+      in_index ? node.index_keys(group, equal_values_in(body.fields()), prefix, after, count)
+               : node.state_keys(group, prefix, after, count);
+  if (!page) return audited_response::failed(what, page.error());
+  json::array keys;
+  for (const std::string& key : page->keys) keys.emplace_back(key_to_text(key));
+  return audited_response::done(
+      what, as_json({{"keys", std::move(keys)}, {"next", key_to_text(page->next)}}));
+}
+
+audited_response audited_json(audited_response::attempt what, const result<std::string>& text) {
+  if (!text) return audited_response::failed(std::move(what), text.error());
+  return audited_response::done(std::move(what), json_text_or_refusal(text));
+}
+
 }  // namespace
 
 // ---- queues -------------------------------------------------------------------------------------
 
-response inspection_routes::letters(const request& asked) const {
+response show_letters(node_view& node, const api::audit& tell, const request& asked) {
   const std::string queue = value_of(asked.query, "queue"), text = value_of(asked.query, "number");
   const auto number = text.empty() ? std::optional<std::uint64_t>{0} : number_in(text);
   if (queue.empty() || !number)
@@ -95,110 +122,76 @@ response inspection_routes::letters(const request& asked) const {
   return as_json({{"queue", to_utf8(queue)}, {"letters", std::move(all)}});
 }
 
-response inspection_routes::change_queue(const request& asked) const {
-  std::string why;
-  const auto texts = texts_in(asked.body, why);
-  const std::string queue = texts ? value_of(*texts, "queue") : "",
-                    action = texts ? value_of(*texts, "action") : "",
-                    text = texts ? value_of(*texts, "number") : "";
+audited_response change_queue(node_view& node, posted_body& body) {
+  const std::string queue = body["queue"], action = body["action"], text = body["number"];
   const auto number = text.empty() ? std::optional<std::uint64_t>{0} : number_in(text);
   const bool is_known =
       action == "retry" || action == "drop" || action == "pause" || action == "resume";
-  if (texts && (queue.empty() || !is_known || !number))
-    why = "the body needs a queue and a known action, and `number` must be valid";
-  if (!why.empty()) {
-    tell({is_known ? action : "queue", queue, who(asked), true, why});
-    return refusal(400, why, R"({"queue":"hooks","action":"retry","number":"17"})");
-  }
-  const auto changed = node.apply_to_queue(queue, action, *number);
-  tell({action, queue + (text.empty() ? "" : ' ' + text), who(asked), true,
-        changed ? "done" : changed.error().message()});
-  if (!changed) return refusal_of(changed.error());
-  json::object body{{"queue", queue}, {"changed", changed->changed}};
-  if (changed->overtaken > 0) body["overtaken"] = changed->overtaken;
-  return as_json(body);
+  body.require(!queue.empty() && is_known && number,
+               "the body needs a queue and a known action, and `number` must be valid");
+  if (!body.mistake().empty())
+    return audited_response::refused({is_known ? action : "queue", queue}, body,
+                                     R"({"queue":"hooks","action":"retry","number":"17"})");
+  const audited_response::attempt what{action, queue + (text.empty() ? "" : ' ' + text)};
+  const auto changed = node.apply_to_queue(queue, action, number.value_or(0));
+  if (!changed) return audited_response::failed(what, changed.error());
+  json::object reply{{"queue", queue}, {"changed", changed->changed}};
+  if (changed->overtaken > 0) reply["overtaken"] = changed->overtaken;
+  return audited_response::done(what, as_json(reply));
 }
 
-response inspection_routes::waiting(const request& asked) const {
+response show_waiting(node_view& node, const request& asked) {
   const auto chosen = waiting_selection_in(asked.query, {"queue", "key", "after", "limit"});
   if (!chosen) return refusal(400, chosen.error().why()->what, "?queue=hooks&key=ann&limit=100");
   return json_text_or_refusal(node.waiting_json(*chosen));
 }
 
-response inspection_routes::retry_waiting(const request& asked) const {
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const auto chosen = waiting_selection_in(texts, {"queue", "key", "number"});
+audited_response retry_waiting(node_view& node, posted_body& body) {
+  audited_response::attempt what{"waiting/retry", body["queue"]};
+  const auto chosen = waiting_selection_in(body.fields(), {"queue", "key", "number"});
   if (!chosen) {
-    if (why.empty()) why = chosen.error().why()->what;
-    tell({"waiting/retry", value_of(texts, "queue"), who(asked), true, why});
-    return refusal(400, why, R"({"queue":"hooks","key":"ann"})");
+    body.require(false, chosen.error().why()->what);
+    return audited_response::refused(what, body, R"({"queue":"hooks","key":"ann"})");
   }
-  std::string target = chosen->queue;
-  if (chosen->number != 0) target += ' ' + std::to_string(chosen->number);
-  if (const std::optional<std::string>& key = chosen->key) target += " key " + key_to_text(*key);
+  if (chosen->number != 0) what.target += ' ' + std::to_string(chosen->number);
+  if (const std::optional<std::string>& key = chosen->key)
+    what.target += " key " + key_to_text(*key);
   const auto outcome = node.retry_waiting(*chosen);
-  tell({"waiting/retry", target, who(asked), true, outcome ? "done" : outcome.error().message()});
-  if (!outcome) return refusal_of(outcome.error());
-  return as_json(
-      {{"queue", chosen->queue}, {"changed", outcome->changed}, {"paused", outcome->paused}});
+  if (!outcome) return audited_response::failed(what, outcome.error());
+  return audited_response::done(what, as_json({{"queue", chosen->queue},
+                                               {"changed", outcome->changed},
+                                               {"paused", outcome->paused}}));
 }
 
 // ---- state --------------------------------------------------------------------------------------
 
-response inspection_routes::list_state(const request& asked) const {
-  constexpr std::string_view example =
-      R"({"group":"pages","prefix":"a","after":"ab","limit":"100"})";
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string group = value_of(texts, "group");
-  const auto limit = number_in(texts.contains("limit") ? texts.at("limit") : "1000");
-  if (group.empty() || !limit) {
-    if (why.empty()) why = "the body needs a group, and `limit` must be a positive number";
-    tell({"state/list", group, who(asked), true, why});
-    return refusal(400, why, example);
-  }
-  const std::string prefix = key_from_text(value_of(texts, "prefix"));
-  const std::string after = key_from_text(value_of(texts, "after"));
-  const auto count = static_cast<std::uint32_t>(std::min<std::uint64_t>(*limit, UINT32_MAX));
-  const auto page = asked.path == "/api/state/find"
-                        ? node.index_keys(group, equal_values_in(texts), prefix, after, count)
-                        : node.state_keys(group, prefix, after, count);
-  tell({"state/list", group, who(asked), true, page ? "done" : page.error().message()});
-  if (!page) return refusal_of(page.error());
-  json::array keys;
-  for (const std::string& key : page->keys) keys.emplace_back(key_to_text(key));
-  return as_json({{"keys", std::move(keys)}, {"next", key_to_text(page->next)}});
+audited_response list_state(node_view& node, posted_body& body) {
+  return list_keys(node, body, false);
 }
 
-response inspection_routes::get_state(const request& asked) const {
-  constexpr std::string_view example = R"({"group":"pages","key":"home"})";
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string group = value_of(texts, "group"), key = key_from_text(value_of(texts, "key"));
-  if (group.empty() || key.empty()) {
-    if (why.empty()) why = "the body needs a group and a key";
-    tell({"state/get", group, who(asked), true, why});
-    return refusal(400, why, example);
-  }
-  const auto state = group.find('/') == std::string::npos
-                         ? node.state_json(group, key)
-                         : node.rows_json(group, key, key_from_text(value_of(texts, "after")));
-  tell({"state/get", group + ' ' + key_to_text(key), who(asked), true,
-        state ? "done" : state.error().message()});
-  return json_text_or_refusal(state);
+audited_response find_state(node_view& node, posted_body& body) {
+  return list_keys(node, body, true);
 }
 
-response inspection_routes::pending_work(const request& asked) const {
-  std::string why;
-  const auto texts = texts_in(asked.body, why).value_or(std::map<std::string, std::string>{});
-  const std::string group = value_of(texts, "group"), key = key_from_text(value_of(texts, "key"));
-  if (why.empty() && (group.empty() || key.empty())) why = "the body needs a group and a key";
-  const auto work =
-      why.empty() ? node.pending_json(group, key) : result<std::string>{error{errc::invalid, why}};
-  tell({"state/pending", group + ' ' + key_to_text(key), who(asked), true,
-        work ? "done" : work.error().message()});
-  return json_text_or_refusal(work);
+audited_response get_state(node_view& node, posted_body& body) {
+  const std::string group = body["group"], key = key_from_text(body["key"]);
+  body.require(!group.empty() && !key.empty(), "the body needs a group and a key");
+  if (!body.mistake().empty())
+    return audited_response::refused({"state/get", group}, body,
+                                     R"({"group":"pages","key":"home"})");
+  return audited_json({"state/get", group + ' ' + key_to_text(key)},
+                      group.find('/') == std::string::npos
+                          ? node.state_json(group, key)
+                          : node.rows_json(group, key, key_from_text(body["after"])));
+}
+
+audited_response pending_work(node_view& node, posted_body& body) {
+  const std::string group = body["group"], key = key_from_text(body["key"]);
+  const audited_response::attempt what{"state/pending", group + ' ' + key_to_text(key)};
+  body.require(!group.empty() && !key.empty(), "the body needs a group and a key");
+  if (!body.mistake().empty())
+    return audited_response::failed(what, error{errc::invalid, body.mistake()});
+  return audited_json(what, node.pending_json(group, key));
 }
 
 }  // namespace coppice::http

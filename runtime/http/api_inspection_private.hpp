@@ -1,23 +1,15 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/http/api.hpp>
-
-namespace coppice::http {
+#include <coppice/runtime/http/admin/api_audit_private.hpp>
 
 /// The routes of the admin API that read stored messages and state, and that change queues. The
 /// caller has authorised the request.
-struct inspection_routes {
-  response letters(const request& asked) const;
-  response change_queue(const request& asked) const;
-  response waiting(const request& asked) const;
-  response retry_waiting(const request& asked) const;
-  response list_state(const request& asked) const;
-  response get_state(const request& asked) const;
-  response pending_work(const request& asked) const;
+namespace coppice::http {
 
-  node_view& node;
-  const api::audit& tell;
-};
+/// Writes an audit record if the request is for one message's event.
+response show_letters(node_view& node, const api::audit& tell, const request& asked);
+response show_waiting(node_view& node, const request& asked);
+audited_route change_queue, retry_waiting, list_state, find_state, get_state, pending_work;
 
 }  // namespace coppice::http

@@ -2,6 +2,7 @@
 #include <coppice/runtime/http/api_support_private.hpp>
 
 #include <coppice/actors/detail/lasting_limit_private.hpp>
+#include <coppice/runtime/http/text_private.hpp>
 
 #include <charconv>
 
@@ -32,6 +33,12 @@ unsigned status_of(errc code) {
 }
 
 }  // namespace
+
+json::array as_array(const std::vector<std::string>& texts) {
+  json::array all;
+  for (const std::string& text : texts) all.emplace_back(to_utf8(text));
+  return all;
+}
 
 response as_json(const json::value& body, unsigned status) {
   return {.status = status, .body = json::serialize(body) + '\n'};

@@ -8,12 +8,14 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include <boost/json.hpp>
 
 /// How the routes of the admin API read requests and write responses.
 namespace coppice::http {
 
+boost::json::array as_array(const std::vector<std::string>& texts);
 response as_json(const boost::json::value& body, unsigned status = 200);
 response refusal_of(const error& e);
 
