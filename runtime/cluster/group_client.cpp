@@ -4,8 +4,8 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/detail/wait_budget.hpp>
-#include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/supervision/children.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <deque>
@@ -208,8 +208,7 @@ class group_client final : public supervisor {
   result<void> open_store() const {
     cause_ptr because;
     try {
-      if (const auto& open = durable_registry::of(cell_->home()).open_store; open && open())
-        return {};
+      if (const auto& open = context_of(*cell_).open_request_ids; open && open()) return {};
     } catch (const bad_result& failure) {
       because = failure.error().why();
     }

@@ -6,13 +6,13 @@
 #include <coppice/runtime/cluster/channel_registry_private.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/cluster/drain_board_private.hpp>
+#include <coppice/runtime/cluster/peer_announcements_private.hpp>
 #include <coppice/runtime/cluster/start_failures_private.hpp>
 #include <coppice/runtime/wire/counterpart_private.hpp>
 #include <coppice/supervision/groups/detail/messages_missed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/group_hold_private.hpp>
 
-#include <algorithm>
 #include <atomic>
 #include <map>
 #include <mutex>
@@ -58,6 +58,12 @@ struct group_hosts::others {
     bool optional;
   };
 
+  std::vector<std::string> names() const {
+    std::vector<std::string> all;
+    all.reserve(nodes.size());
+    for (const node& each : nodes) all.push_back(each.name);
+    return all;
+  }
   ref<> at(const std::string& place) {
     std::lock_guard lock{guard};
     if (!actors) return {};
@@ -113,10 +119,8 @@ class group_hosts::teller final
  public:
   explicit teller(std::shared_ptr<others> all)
       : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
-    for (const auto& n : others_->nodes) {
-      if (n.optional) agreement_.mark_optional(peers_.size());
-      peers_.push_back({.name = n.name, .near = n.near});
-    }
+    for (std::size_t i = 0; i < peers_.size(); ++i)
+      if (others_->nodes[i].optional) agreement_.mark_optional(i);
   }
 
   // ---- groups of this node ----------------------------------------------------------------------
@@ -165,28 +169,20 @@ class group_hosts::teller final
   void on(const store_reached& s) {
     const auto since_1970 = wall_time(*this).time_since_epoch();
     agreement_.propose(s.id, static_cast<std::uint64_t>(since_1970 / 1us));
-    for (const peer& p : peers_) tell_node(p.name, own(), true);
+    for (std::size_t i = 0; i < peers_.size(); ++i) tell_node(i, own(), true);
     apply_agreement();
   }
 
   // ---- other nodes ------------------------------------------------------------------------------
   void on(const member_changed& m) {
-    peer* const p = find(m.node);
-    if (!p) return;
-    const bool was_reachable = p->opinion == opinion::up || p->opinion == opinion::suspect;
-    p->opinion = m.to;
-    // After a partition, channels send again at once, without waiting for an announcement.
-    const bool is_same_process = std::exchange(p->incarnation, m.incarnation) == m.incarnation;
-    if (!is_same_process) p->before_loss = {};
-    if (m.to == opinion::up) {
-      if (!groups_.empty()) tell_node(*p);
-    } else if (m.to != opinion::suspect) {  // its next incarnation announces its groups again
-      if (is_same_process && !p->said.what.node.empty()) p->before_loss = p->said;
-      if (was_reachable) report_missed_messages(*p);
-      p->said = {};
-      witness_.lose(p->name);
-      p->confirmed.reset();
-      agreement_.lose(index_of(*p));
+    const std::optional<std::size_t> from = peers_.find(m.node);
+    if (!from) return;
+    if (const auto missed = peers_.on_status(*from, m.to, m.incarnation))
+      report_missed_messages(*missed);
+    if (m.to == opinion::up && !groups_.empty()) tell_node(*from, own());
+    if (!detail::peer_announcements::is_reachable(m.to)) {
+      witness_.lose(m.node);
+      agreement_.lose(*from);
       apply_agreement();
       publish_served();
     }
@@ -197,20 +193,17 @@ class group_hosts::teller final
   /// Replies once the local groups are updated, so that a leaving node knows when it gets no more
   /// requests.
   void on(hosting h, reply_slot<hosting_heard> slot) {
-    peer* const p = find(h.node);
-    if (!p) return slot.answer(hosting_heard{});
-    agreement_.hear(index_of(*p), std::exchange(h.store, {}));
-    hosting_heard heard{agreement_.announcement(), p->said.what.node.empty(), !groups_.empty()};
+    const std::optional<std::size_t> from = peers_.find(h.node);
+    if (!from) return slot.answer(hosting_heard{});
+    agreement_.hear(*from, std::exchange(h.store, {}));
+    hosting_heard heard{agreement_.announcement(), !peers_.has_announced(*from), !groups_.empty()};
     note_release(h);
-    const told before = std::exchange(p->said, {std::move(h)});
-    const bool has_returned = !std::exchange(p->before_loss, {}).what.node.empty();
+    const auto change = peers_.on_announcement(*from, std::move(h));
     apply_agreement();
-    if (before.what != p->said.what) {
+    if (change.is_any()) {
       for (auto& [path, g] : groups_) {
-        g.is_outdated |= (has_returned && g.channel) || p->said.differs_for(path, before);
-        if (!g.channel) continue;
-        const hosted_group now = p->said.group(path), old = before.group(path);
-        if (now.copies > old.copies || now.gaps > old.gaps) g.channel->report_gap();
+        g.is_outdated |= change.affects(path, g.channel != nullptr);
+        if (g.channel && change.has_gap(path)) g.channel->report_gap();
       }
       schedule_updates();
     }
@@ -223,7 +216,9 @@ class group_hosts::teller final
     const bool ready = is_ready();
     agreement_.observe(others_->reaches_store(), cell_->home().time());
     apply_agreement();
-    if (!peers_.empty()) builds_.observe(peer_builds(), ready && has_store_, cell_->now());
+    const auto is_local = [this](const std::string& path) { return groups_.contains(path); };
+    if (peers_.size() > 0)
+      builds_.observe(peers_.peer_builds(is_local), ready && has_store_, cell_->now());
     const bool moved = move_failing_singletons();
     const bool changed = std::exchange(ready_, ready) != ready || moved;
     if (changed) tell_groups();
@@ -245,7 +240,7 @@ class group_hosts::teller final
     others_->left = false;
     drains_.set_draining(l.leaving);
     for (auto& [path, g] : groups_) g.empty = false;
-    for (peer& p : peers_) p.knows = false;
+    peers_.reset_drain();
     tell_others();
     tell_groups();
     if (!l.leaving) {
@@ -270,12 +265,14 @@ class group_hosts::teller final
     for (const auto& [path, g] : groups_)
       ask(g.who, detail::get_group_state{}, period)
           .then([this, last, group = path](const result<detail::group_state>& state) {
-            if (state) last->all.groups.push_back({group, *state, places_of(group)});
+            if (state) last->all.groups.push_back({group, *state, peers_.places_of(group)});
           });
   }
 
  private:
   struct hosted {
+    bool needs_ready_node() const noexcept { return durable || !singleton; }
+
     detail::group_ref who;
     std::uint32_t copies = 0;
     bool durable = false, singleton = false, queue = false;
@@ -288,19 +285,6 @@ class group_hosts::teller final
     bool answers = false;  ///< it has started
     bool empty = false;  ///< while this node leaves: no other node waits for it
     bool is_outdated = false;  ///< its peers have changed since the last `update_groups`
-  };
-  struct told {
-    hosting what{};
-    /// Has no replicas if the node does not run the group.
-    hosted_group group(const std::string& path) const {
-      const auto found = std::find_if(what.groups.begin(), what.groups.end(),
-                                      [&](const hosted_group& g) { return g.path == path; });
-      return found == what.groups.end() ? hosted_group{} : *found;
-    }
-    bool differs_for(const std::string& path, const told& other) const {
-      return what.leaving != other.what.leaving || what.ready != other.what.ready ||
-             what.stalled_shards != other.what.stalled_shards || group(path) != other.group(path);
-    }
   };
   /// The replies to the announcements of one update. They leave when the last group that the update
   /// concerns has released this object.
@@ -318,25 +302,6 @@ class group_hosts::teller final
 
    private:
     std::vector<std::pair<reply_slot<hosting_heard>, hosting_heard>> all_;
-  };
-  /// While this stays the same, a peer has sent to this node's groups without interruption.
-  struct confirmation {
-    std::uint64_t registration;
-    std::uint32_t session;
-
-    bool operator==(const confirmation&) const = default;
-  };
-  struct peer {
-    std::string name;
-    bool near = false;
-    coppice::opinion opinion = opinion::unknown;
-    told said{};
-    bool knows = false;  ///< that this node leaves
-    std::optional<confirmation> confirmed{};  ///< by its last reply to an announcement
-    bool announces = false;  ///< by the same reply
-    bool has_lost_reply = false;  ///< a later one, which may have had `was_unknown`
-    std::string incarnation{};
-    told before_loss{};  ///< by that incarnation, until it announces itself again
   };
   struct client {
     std::function<void(const detail::group_finding&)> tell;
@@ -366,21 +331,13 @@ class group_hosts::teller final
     tell_those_who_wait();
   }
 
-  /// Whether each reachable peer has heard of the group, and has announced its own groups.
   bool has_met_peers(const hosted& g) const {
-    return std::ranges::all_of(peers_, [&](const peer& p) {
-      return (p.confirmed && !p.has_lost_reply && p.confirmed->registration >= g.registration &&
-              (!p.announces || !p.said.what.node.empty())) ||
-             others_->is_unreachable(p.name);
-    });
+    return peers_.has_met_peers(
+        g.registration, [this](const std::string& name) { return others_->is_unreachable(name); });
   }
   detail::group_finding find_group(const std::string& path, detail::cell_ptr last_router) const {
-    detail::group_finding found{.router = std::move(last_router)};
-    for (const peer& p : peers_) {
-      const hosted_group theirs = p.said.group(path);
-      found.is_announced |= theirs.copies > 0;
-      found.kind = std::max(found.kind, theirs.kind);
-    }
+    detail::group_finding found = peers_.find_group(path);
+    found.router = std::move(last_router);
     if (const auto own = groups_.find(path); own != groups_.end()) {
       found.router = detail::cell_ptr{detail_ref::get(own->second.who)};
       found.knows_all_peers = has_met_peers(own->second);
@@ -402,15 +359,6 @@ class group_hosts::teller final
         c.tell(now);
   }
 
-  peer* find(const std::string& node) {
-    const auto found =
-        std::find_if(peers_.begin(), peers_.end(), [&](const peer& p) { return p.name == node; });
-    return found == peers_.end() ? nullptr : &*found;
-  }
-
-  std::size_t index_of(const peer& p) const { return static_cast<std::size_t>(&p - peers_.data()); }
-
-  static std::string id_in(const std::string& path) { return path.substr(path.rfind('/') + 1); }
   void note_release(const hosting& h) {
     detail::index_witness::peer said{
         .is_earlier_release = h.catalog.now == detail::catalog_announcement::phase::earlier_release,
@@ -418,49 +366,21 @@ class group_hosts::teller final
         .trusted = h.catalog.trusted_indexes};
     if (said.is_earlier_release) {
       others_->met_earlier_release = true;
-      for (const hosted_group& g : h.groups) said.unmarked_groups.insert(id_in(g.path));
+      for (const hosted_group& g : h.groups)
+        said.unmarked_groups.insert(detail::peer_announcements::id_in(g.path));
     }
     witness_.hear(h.node, std::move(said));
   }
 
   void publish_served() const {
-    std::set<std::string> queues, all;
-    const auto add = [&](const std::string& path, bool is_queue) {
-      all.insert(id_in(path));
-      if (is_queue) queues.insert(id_in(path));
-    };
+    auto served = peers_.served();
     for (const auto& [path, g] : groups_)
-      if (g.copies > 0 && !g.channel) add(path, g.queue);
-    for (const peer& p : peers_)
-      for (const hosted_group& g : p.said.what.groups)
-        if (g.kind != detail::group_kind::channel) add(g.path, g.may_be_queue);
-    std::vector<detail::catalog_peer> catalogs;
-    for (const peer& p : peers_) {
-      const hosting& said = p.said.what;
-      if (said.node.empty()) continue;
-      catalogs.push_back({p.name, {}, said.catalog});
-      // A drained peer counts, because its build can read the data all the same.
-      for (const hosted_group& g : said.groups)
-        if (said.ready) catalogs.back().serves.insert(id_in(g.path));
-    }
+      if (g.copies > 0 && !g.channel) served.add(path, g.queue);
+    std::vector<detail::catalog_peer> catalogs = peers_.catalogs();
     std::lock_guard lock{others_->guard};
     others_->catalog_peers = std::move(catalogs);
-    others_->served_queues = std::move(queues);
-    others_->served_groups = std::move(all);
-  }
-
-  /// Of the peers that get requests for one of this node's groups.
-  std::set<std::uint64_t> peer_builds() const {
-    const auto is_shared = [this](const hosted_group& g) {
-      return g.kind != detail::group_kind::channel && groups_.contains(g.path);
-    };
-    std::set<std::uint64_t> builds;
-    for (const peer& p : peers_) {
-      const hosting& said = p.said.what;
-      if (said.ready && !said.leaving && std::ranges::any_of(said.groups, is_shared))
-        builds.insert(said.build);
-    }
-    return builds;
+    others_->served_queues = std::move(served.queues);
+    others_->served_groups = std::move(served.groups);
   }
 
   void apply_agreement() {
@@ -485,24 +405,11 @@ class group_hosts::teller final
     return (g.durable || g.singleton) && !has_store_;
   }
 
-  /// A plain singleton keeps its lease on a node that is not ready, so requests must go there.
-  static bool is_degraded(const peer& p, const hosted& g) {
-    return p.opinion != opinion::up || (!p.said.what.ready && (g.durable || !g.singleton));
-  }
-  /// The ranks of the peers that could run the group now.
-  std::set<std::uint64_t> peer_ranks(const std::string& path, const hosted& g) const {
-    std::set<std::uint64_t> ranks;
-    for (const peer& p : peers_)
-      if (const hosted_group there = p.said.group(path);
-          there.copies > 0 && !p.said.what.leaving && !is_degraded(p, g))
-        ranks.insert(there.rank);
-    return ranks;
-  }
   bool move_failing_singletons() {
     bool any = false;
     for (auto& [path, g] : groups_) {
       if (!g.failures.is_due(cell_->home().time())) continue;
-      const std::set<std::uint64_t> ranks = peer_ranks(path, g);
+      const std::set<std::uint64_t> ranks = peers_.peer_ranks(path, g.needs_ready_node());
       if (ranks.empty()) continue;
       g.failures.give_up(*ranks.rbegin());
       log(*this, log_level::warning, "the singleton cannot start on this node; trying another node",
@@ -512,41 +419,24 @@ class group_hosts::teller final
     return any;
   }
 
-  std::vector<group_view::place> places_of(const std::string& path) const {
-    std::vector<group_view::place> all;
-    for (const peer& p : peers_)
-      if (const std::uint32_t copies = p.said.group(path).copies)
-        all.push_back({p.name, copies, p.opinion, p.said.what.leaving, p.said.what.ready});
-    return all;
-  }
-
   static bool tracks_missed_messages(const detail::group_ref& group) {
     return detail_ref::get(group)->accepts(detail::event_type_of<detail::messages_missed>);
   }
-  /// A peer without a channel, such as a client program, forwards none of its events.
-  /// `known`: the registration up to which the peer has sent without interruption.
-  void report_missed_messages(const peer& from, std::uint64_t known = 0) const {
+  void report_missed_messages(const detail::peer_announcements::interruption& from) const {
     for (const auto& [path, g] : groups_) {
-      if (g.channel && from.said.group(path).copies > 0) {
-        const bool is_in_doubt = from.has_lost_reply && !from.said.group(path).reports_gaps;
-        if (g.registration > known || is_in_doubt) g.channel->report_gap();
+      if (g.channel && from.runs(path)) {
+        if (from.has_gap(path, g.registration)) g.channel->report_gap();
       } else if (tracks_missed_messages(g.who)) {
         detail_ref::get(g.who)->send(new detail::event_node<detail::messages_missed>({}));
       }
     }
   }
   /// A peer replies to an announcement once its groups have been updated.
-  void confirm(peer& p, std::uint64_t registration, const result<hosting_heard>& heard) {
-    if (!heard) {
-      p.has_lost_reply = true;
-      return;
-    }
-    const confirmation now{registration, others_->session_with(p.name)};
-    const std::optional<confirmation> before = std::exchange(p.confirmed, now);
-    if (!before || before->session != now.session || heard->was_unknown) report_missed_messages(p);
-    else if (before != now || p.has_lost_reply) report_missed_messages(p, before->registration);
-    p.has_lost_reply = false;
-    p.announces = heard->announces;
+  void confirm(std::size_t from, std::uint64_t registration, const result<hosting_heard>& heard) {
+    if (!heard) return peers_.on_lost_reply(from);
+    const std::uint32_t session = others_->session_with(others_->nodes[from].name);
+    if (const auto missed = peers_.on_reply(from, registration, session, *heard))
+      report_missed_messages(*missed);
     tell_those_who_wait();
   }
 
@@ -577,47 +467,47 @@ class group_hosts::teller final
     }
     return announced;
   }
-  void tell_node(const peer& p) { tell_node(p.name, own()); }
-  void tell_node(const std::string& name, hosting all, bool proposes = false) {
+  void tell_node(std::size_t peer, hosting all, bool proposes = false) {
+    const std::string& name = others_->nodes[peer].name;
     const ref<> there = others_->at(name + ":/coppice.groups");
     if (!there) return;
     const bool leaving = all.leaving;
     auto gaps = announce_gaps(name, all);
     ask(detail_ref::make<ref<hosting>>(detail_ref::get(there)), std::move(all),
         proposes ? proposal_timeout : period)
-        .then([this, name, leaving, proposes, announced = std::move(gaps),
+        .then([this, peer, leaving, proposes, announced = std::move(gaps),
                registration = registration_](const result<hosting_heard>& heard) {
           for (const auto& [to, count] : announced)
             if (heard) to->confirm(count);
-          peer* const p = find(name);
-          if (p) confirm(*p, registration, heard);
-          if (p && heard) agreement_.hear(index_of(*p), heard->store);
-          if (p && proposes) agreement_.settle(index_of(*p));
+          confirm(peer, registration, heard);
+          if (heard) agreement_.hear(peer, heard->store);
+          if (proposes) agreement_.settle(peer);
           apply_agreement();
           // A build without groups sends us no group requests.
-          if (!p || !leaving || (!heard && !heard.error().not_executed())) return;
-          p->knows = true;
+          if (!leaving || (!heard && !heard.error().not_executed())) return;
+          peers_.on_drain_known(peer);
           answer_if_left();
         });
   }
   void tell_others() {
-    if (peers_.empty()) return;
+    if (peers_.size() == 0) return;
     const hosting all = own();
-    for (const peer& p : peers_)
-      if (p.opinion == opinion::up) tell_node(p.name, all);
+    for (std::size_t i = 0; i < peers_.size(); ++i)
+      if (peers_.is_up(i)) tell_node(i, all);
   }
 
-  /// Drained and unready nodes get a channel's events too.
+  ref<> address_on(const std::string& node, const std::string& path) const {
+    return others_->at(node + ':' + path);
+  }
   void tell_channel(const hosted& g) const {
     detail::group_peers places;
     places.leaving = others_->leaving;
     const std::string path = g.who.path();
     detail::channel_peers::by_node reachable;
-    for (const peer& p : peers_) {
-      const bool has_returned = p.opinion == opinion::up && p.said.what.node.empty();
-      if ((has_returned ? p.before_loss : p.said).group(path).kind != g.kind) continue;
-      if (const ref<> there = others_->at(p.name + ':' + path))
-        reachable[p.name] = {p.incarnation, detail::cell_ptr{detail_ref::get(there)}};
+    for (const std::size_t peer : peers_.channel_peers(path)) {
+      const std::string& name = others_->nodes[peer].name;
+      if (const ref<> there = address_on(name, path))
+        reachable[name] = {peers_.incarnation(peer), detail::cell_ptr{detail_ref::get(there)}};
     }
     g.channel->peers.set(std::move(reachable));
     g.channel->set_peers(places);
@@ -629,7 +519,7 @@ class group_hosts::teller final
     places.leaving = others_->leaving;
     places.ready = ready_;
     const std::string path = group_path(g.who.path());
-    std::set<std::uint64_t> ranks = peer_ranks(path, g);
+    std::set<std::uint64_t> ranks = peers_.peer_ranks(path, g.needs_ready_node());
     if (g.copies > 0 && !lacks_store(g) && !places.leaving && (ready_ || !g.durable))
       ranks.insert(g.failures.rank());
     const auto outranked = [&](std::uint64_t rank) {
@@ -639,16 +529,13 @@ class group_hosts::teller final
     places.withdrawn = lacks_store(g) || outranked(g.failures.rank());
     if (g.durable && !places.wrong_store) places.hold = hold_;
     if (places.hold != detail::group_hold::none) places.ready = false;
-    for (std::uint32_t i = 0; i < peers_.size(); ++i) {
-      const peer& p = peers_[i];
-      const hosted_group theirs = p.said.group(path);
-      const std::uint32_t copies = theirs.copies;
-      if (copies > 0 && p.said.what.leaving) ++places.drained;
-      if (copies == 0 || p.said.what.leaving) continue;
-      const bool degraded = is_degraded(p, g) || outranked(theirs.rank);
-      if (ref<> there = others_->at(p.name + ':' + path))
-        places.all.push_back({i, std::move(there), copies, p.near, degraded, p.name,
-                              theirs.max_copies, p.said.what.stalled_shards});
+    places.drained = peers_.drained(path);
+    for (const auto& to : peers_.routes_to(path, g.needs_ready_node())) {
+      const others::node& peer = others_->nodes[to.peer];
+      if (ref<> there = address_on(peer.name, path))
+        places.all.push_back({to.peer, std::move(there), to.group.copies, peer.near,
+                              to.is_degraded || outranked(to.group.rank), peer.name,
+                              to.group.max_copies, to.stalled_shards});
     }
     ask(g.who, std::move(places), period)
         .then([this, heard, path, who = g.who](const result<done>& known) {
@@ -686,8 +573,7 @@ class group_hosts::teller final
     if (!others_->leaving) return;
     for (const auto& [path, g] : groups_)
       if (!g.empty && g.copies > 0 && g.answers) return;
-    for (const peer& p : peers_)
-      if (p.opinion == opinion::up && !p.knows && !groups_.empty()) return;
+    if (!groups_.empty() && !peers_.is_drain_known()) return;
     if (drains_.is_held()) {
       send_after("drain", 10ms, drain_check_due{});
       return;
@@ -705,7 +591,7 @@ class group_hosts::teller final
   store_announcement announced_;
   bool has_store_;  ///< groups that need the store can work on this node
   detail::group_hold hold_ = detail::group_hold::none;
-  std::vector<peer> peers_;  ///< as `others::nodes`
+  detail::peer_announcements peers_{others_->names()};
   std::map<std::string, hosted> groups_;  ///< of this node, by path
   std::map<std::string, reply_slot<done>> new_channels_;  ///< until they have met the peers
   std::map<std::string, client> clients_;  ///< by the group's path

@@ -5,56 +5,19 @@
 #include <coppice/runtime/base/catalog_announcement_private.hpp>
 #include <coppice/runtime/cluster/cluster.hpp>
 #include <coppice/runtime/cluster/group_client_private.hpp>
-#include <coppice/runtime/cluster/store_agreement_private.hpp>
+#include <coppice/runtime/cluster/hosting_private.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 
 #include <chrono>
-#include <cstdint>
 #include <memory>
 #include <set>
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace coppice {
 
 struct cluster_options;
-
-/// A group of actors that runs on a node.
-struct hosted_group {
-  std::string path;
-  std::uint32_t copies = 0;
-  std::uint64_t rank = 0;  ///< for a singleton; see `start_failures`
-  bool may_be_queue = true;  ///< an older node does not send it
-  std::uint32_t max_copies = 0;  ///< that a pool can grow to
-  detail::group_kind kind = detail::group_kind::unknown;
-  std::uint64_t gaps = 0;  ///< of a channel, for the receiver; see `peer_gaps::announce`
-  bool reports_gaps = false;  ///< an older node's `gaps` is always 0
-
-  bool operator==(const hosted_group&) const = default;
-};
-struct hosting_heard {
-  store_announcement store{};
-  bool was_unknown = false;  ///< the receiver had no announcement, so it has sent nothing there
-  bool announces = false;  ///< the receiver sends announcements too
-};
-/// A node's announcement of all groups that it runs. Fields may be appended.
-struct hosting {
-  static constexpr std::string_view name = "coppice.hosting";
-  std::string node;
-  std::vector<hosted_group> groups;
-  bool leaving = false;  ///< the node is drained and must get no requests
-  bool ready = true;  ///< false: route to it only as a last resort
-  store_announcement store{};
-  detail::catalog_announcement catalog{};
-  std::uint64_t build = 0;  ///< see `serving_builds`
-  std::uint32_t stalled_shards = 0;  ///< see `shard_stalls`
-  static constexpr auto priority = detail::never_shed;
-  using reply = hosting_heard;
-
-  bool operator==(const hosting&) const = default;
-};
 
 /// A node's store, as far as placement is concerned. Called from any thread.
 class local_store {
@@ -65,19 +28,6 @@ class local_store {
 
  protected:
   ~local_store() = default;
-};
-
-/// A group as a node sees it.
-struct group_view {
-  struct place {
-    std::string node;
-    std::uint32_t copies = 0;
-    coppice::opinion opinion = coppice::opinion::unknown;
-    bool leaving = false, ready = true;
-  };
-  std::string path;
-  detail::group_state here;
-  std::vector<place> elsewhere;
 };
 
 /// Tracks which groups run on which nodes. On each node, the actor `/coppice.groups` exchanges

@@ -25,6 +25,11 @@ std::uint64_t random_writer_id() {
 durable_registry::durable_registry()
     : writer_id(random_writer_id()), background(std::make_shared<background_work>()) {}
 
+void durable_registry::use_store(core& home, std::function<store::address()> open) {
+  open_store = std::move(open);
+  context_of(home).open_request_ids = [this] { return open_store && open_store(); };
+}
+
 void durable_registry::use_shards(core& home, std::shared_ptr<const store::shard_set> all) {
   sharded = std::move(all);
   context_of(home).is_key_stalled = [this](std::string_view group, std::string_view key) {

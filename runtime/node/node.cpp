@@ -85,12 +85,12 @@ node::implementation::implementation(node_options given, children::builder to_bu
   };
   store.emplace(*home, store_file(options), std::move(servers), options.engines,
                 remark_about("store"));
-  detail::durable_registry::of(detail::core_of(*home)).open_store = [this] {
+  detail::durable_registry::of(detail::core_of(*home)).use_store(detail::core_of(*home), [this] {
     audit.start();
     store::address engine = store->engine();
     catalog.start();
     return engine;
-  };
+  });
   detail::durable_registry::of(detail::core_of(*home)).is_shard_down = [this](std::size_t i) {
     const auto now = i == 0 ? store->health().current() : store->shards().at(i).health->current();
     return now.state != store::availability::available;

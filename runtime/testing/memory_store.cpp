@@ -270,7 +270,7 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
   registry.last_unique_id = state_->connections << 32;  // a seed replays the same keys
   detail::context_of(core).index_peers.forget_trust();
   const auto user = std::make_shared<detail::durable_registry*>(&registry);
-  registry.open_store = [address, user] { return store::address{address}; };
+  registry.use_store(core, [address, user] { return store::address{address}; });
   registry.on_group_added = [to = state_](const std::string& id, const detail::schema& own) {
     detail::schema_census census;
     const std::string rows = detail::catalog_prefix(id);

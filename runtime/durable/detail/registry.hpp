@@ -65,6 +65,8 @@ class durable_registry {
   std::shared_ptr<const store::shard_set> sharded;
   /// Whether a shard of the open store is unreachable or full. Set together with `open_store`.
   std::function<bool(std::size_t shard)> is_shard_down;
+  /// Sets `open_store`, and lets the clients of durable groups open the store.
+  void use_store(core& home, std::function<store::address()> open);
   /// Sets `sharded`, and lets keyed groups see which keys are stalled.
   void use_shards(core& home, std::shared_ptr<const store::shard_set> all);
   /// Opens the store. One without shards counts as a single shard.

@@ -75,6 +75,9 @@ class node_context final : public core::extension {
   /// The last request id that a group here has used. Ids begin above those of the node's earlier
   /// incarnations, which the store knows. Zero: the store has not answered yet.
   std::atomic<std::uint64_t> last_request_id{0};
+  /// Opens the store, whose answer sets `last_request_id`. False or null: there is none. It may
+  /// throw `bad_result`.
+  std::function<bool()> open_request_ids;
   /// The highest term that a singleton has received in this process.
   std::atomic<std::uint64_t> last_term{0};
   /// Whether the store exists already or is configured. Null: it does if it can be opened.
