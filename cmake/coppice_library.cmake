@@ -68,7 +68,7 @@ function(coppice_library component)
   if(arg_HEADERS)
     file(GLOB headers CONFIGURE_DEPENDS ${arg_HEADERS})
   endif()
-  list(FILTER headers EXCLUDE REGEX _private\\.hpp$)
+  list(FILTER headers EXCLUDE REGEX "(_private|/actors/version)\\.hpp$")
 
   set(target coppice_${component})
   # The list file and the language are given for a component that has no source file.
@@ -80,13 +80,15 @@ function(coppice_library component)
   target_sources(${target} PUBLIC FILE_SET HEADERS BASE_DIRS ${root} FILES ${headers})
   target_link_libraries(${target} PUBLIC ${arg_LINKS})
 
-  # <coppice/coppice.hpp> is above the layers' folders. It is not in the file set, which would
-  # install the link instead of the file.
-  if(component STREQUAL "runtime")
-    set(umbrella ${PROJECT_SOURCE_DIR}/runtime/coppice.hpp)
-    file(CREATE_LINK ${umbrella} ${root}/coppice/coppice.hpp SYMBOLIC)
-    install(FILES ${umbrella} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/coppice)
-  endif()
+  # Two headers are above the layers' folders. They are not in the file set, which would install
+  # the link instead of the file.
+  set(above_runtime coppice.hpp)
+  set(above_actors version.hpp)
+  foreach(name IN LISTS above_${component})
+    set(header ${PROJECT_SOURCE_DIR}/${component}/${name})
+    file(CREATE_LINK ${header} ${root}/coppice/${name} SYMBOLIC)
+    install(FILES ${header} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/coppice)
+  endforeach()
 
   coppice_export(${component})
 endfunction()

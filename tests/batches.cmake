@@ -76,7 +76,7 @@ batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_
       postgresql_visibility)
 
 batch(command chaos_plan cluster groups launcher missing queues restart_plan rolling watch_rules
-      replicas command_line topics load_hosts load_request load_schedule load_statistics)
+      replicas command_line topics load_hosts load_request load_schedule load_statistics manual)
 batch(command output failure_views bring_up backup modes pids remote store store_check store_faults
       up whole_nodes load tail identity)
 

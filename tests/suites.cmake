@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # How a folder of doctest files becomes programs and ctest tests.
 
-# These tests cannot run under ThreadSanitizer. The first three files say why. The others use
+# These tests cannot run under ThreadSanitizer. The first four files say why. The others use
 # librdkafka, whose C11 threads the sanitizer does not intercept, and in which it crashes.
-set(skipped_under_tsan actors.interop_test actors.printer_test runtime.memory_keeper_test
-                       .*kafka.* smoke.prometheus)
+set(skipped_under_tsan actors.interop_test actors.caf_page_test actors.printer_test
+                       runtime.memory_keeper_test .*kafka.* smoke.prometheus)
 list(JOIN skipped_under_tsan | skipped_under_tsan)
 
 # add_test_or_skip(NAME COMMAND...)

@@ -9,6 +9,7 @@
 #include <coppice/runtime/command/deploy/restart_flags.hpp>
 #include <coppice/runtime/command/escaping_stream.hpp>
 #include <coppice/runtime/command/help/bash_completion.hpp>
+#include <coppice/runtime/command/help/command_page.hpp>
 #include <coppice/runtime/command/help/man_page.hpp>
 #include <coppice/runtime/command/help/manual_location.hpp>
 #include <coppice/runtime/command/load/load_flags.hpp>
@@ -269,10 +270,10 @@ void command_line::certificate_commands() {
 void command_line::help_command() {
   CLI::App* const about =
       add(app_, "help", "Lists the commands, or shows the help for one.", [this] {
-        if (!o_.man_page && !o_.bash_completion) return tell_about();
+        if (!o_.man_page && !o_.bash_completion && !o_.markdown) return tell_about();
         const auto all = help::describe_commands(app_);
-        to_.out << (o_.man_page ? help::man_page(all, COPPICE_VERSION)
-                                : help::bash_completion(all));
+        if (o_.man_page) to_.out << help::man_page(all, COPPICE_VERSION);
+        else to_.out << (o_.markdown ? help::command_page(all) : help::bash_completion(all));
         return to_.out.flush()
                    ? 0
                    : report(error{errc::failed, "cannot write to standard output"}, exit_failed);
@@ -283,9 +284,13 @@ void command_line::help_command() {
   CLI::Option* const page =
       about->add_flag("--man-page", o_.man_page, "print the source of the man page")
           ->excludes(topic);
-  about->add_flag("--bash-completion", o_.bash_completion, "print the completion script for bash")
-      ->excludes(topic)
-      ->excludes(page);
+  CLI::Option* const completion = about
+                                      ->add_flag("--bash-completion", o_.bash_completion,
+                                                 "print the completion script for bash")
+                                      ->excludes(topic)
+                                      ->excludes(page);
+  about->add_flag("--markdown", o_.markdown, "print the manual's page of the commands")
+      ->excludes(topic, page, completion);
 }
 
 std::string no_command(const CLI::App& below, const std::string& name) {

@@ -15,6 +15,7 @@ namespace tools {
 /// The first type id of each test file's block. The blocks of one program must not overlap.
 constexpr caf::type_id_t interop_type_ids = caf::first_custom_type_id;
 constexpr caf::type_id_t dead_letters_type_ids = interop_type_ids + 100;
+constexpr caf::type_id_t caf_page_type_ids = interop_type_ids + 200;
 
 /// As a global variable, registers a block of type ids before the first system starts.
 template <class Block>

@@ -7,7 +7,8 @@ failed=0
 installed() {
   find actors supervision runtime -name '[!.]*.hpp' |
     grep -vE '_private[.]hpp$|/detail/|^runtime/command/|^actors/caf/' |
-    sed 's|^runtime/coppice[.]hpp$|coppice.hpp|' | cat - <(echo actors/caf/interop.hpp) | sort
+    sed -E 's,^(runtime/coppice|actors/version)[.]hpp$,/&,; s,^/[a-z]+/,,' |
+    cat - <(echo actors/caf/interop.hpp) | sort
 }
 named() { sed -n '/^## Headers/,/^## /p' docs/compatibility.md | grep -oE '`[a-z][a-z_/]*[.]hpp`' | tr -d '`' | sort; }
 while read -r header; do

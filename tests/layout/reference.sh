@@ -14,7 +14,13 @@ failed=0 seen=0
 complain() { echo "$page: $*"; failed=1; }
 
 headers_in() { grep -oE '`[a-z][a-z_/]*[.]hpp`' | tr -d '`' | sort -u; }
-source_of() { if [ "$1" = coppice.hpp ]; then echo runtime/coppice.hpp; else echo "$1"; fi; }
+source_of() {
+  case $1 in
+    coppice.hpp) echo runtime/coppice.hpp ;;
+    version.hpp) echo actors/version.hpp ;;
+    *) echo "$1" ;;
+  esac
+}
 
 identifiers_of() {  # identifiers_of HEADER...
   local header

@@ -66,6 +66,13 @@ void add_commands(const CLI::App& app, const std::string& path,
 
 }  // namespace
 
+std::string full_text(const parameter& of) {
+  std::string text = of.text;
+  if (!of.range.empty()) text += "; range: " + of.range;
+  if (!of.default_value.empty()) text += "; default: " + of.default_value;
+  return text;
+}
+
 std::vector<command_description> describe_commands(const CLI::App& program) {
   std::vector<command_description> commands;
   add_commands(program, program.get_name(), commands);

@@ -8,7 +8,8 @@ namespace CLI {
 class App;
 }
 
-/// The commands of `coppice` as plain data, from which the man page and the completion are written.
+/// The commands of `coppice` as plain data, from which their references and the completion are
+/// written.
 namespace coppice::command::help {
 
 /// A flag, an option with a value, or a positional argument.
@@ -25,6 +26,9 @@ struct parameter {
   bool required = false;
   bool repeated = false;
 };
+
+/// Its text, with its range and its default.
+std::string full_text(const parameter& of);
 
 struct command_description {
   std::string path{};  ///< `coppice queue dead`

@@ -96,10 +96,7 @@ std::string synopsis_of(const command_description& command) {
 }
 
 std::string list_item(const std::string& label, const parameter& of) {
-  std::string text = of.text;
-  if (!of.range.empty()) text += "; range: " + of.range;
-  if (!of.default_value.empty()) text += "; default: " + of.default_value;
-  return ".TP\n" + label + '\n' + roff(text) + '\n';
+  return ".TP\n" + label + '\n' + roff(full_text(of)) + '\n';
 }
 
 std::string section_of(const command_description& command) {
