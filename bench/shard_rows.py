@@ -117,7 +117,7 @@ def compare(options: argparse.Namespace, limit: int | None) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="shard_rows.sh", description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="a build directory with bench_shard_service")
     parser.add_argument("--only", choices=("limited", "unlimited"))
     parser.add_argument("--rows", nargs="+", choices=LIMITED_TARGETS, default=LIMITED_TARGETS)

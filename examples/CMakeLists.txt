@@ -137,7 +137,7 @@ target_compile_definitions(upgrade_service PRIVATE APPENDED_FIELD)
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/fleet_1
                  ${PROJECT_BINARY_DIR}/tests/examples/fleet_1)
 
-# The variant of the bank that tests/examples/transfers.sh runs.
+# The variant of the bank that tests/examples/transfers.py runs.
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/transfers
                  ${PROJECT_BINARY_DIR}/tests/examples/transfers)
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/workers

@@ -41,6 +41,8 @@ set(sanitizer_options UBSAN_OPTIONS=print_stacktrace=1 ASAN_OPTIONS=detect_stack
 
 include(suites.cmake)
 
+set(harness ${CMAKE_CURRENT_SOURCE_DIR}/harness/run.sh)
+
 # The tests of actors and supervisors define names that the headers of higher layers also declare.
 set(test_headers <doctest/doctest.h> <coppice/actors/outside.hpp> <chrono> <filesystem> <fstream>
                  <functional> <map> <random> <set> <sstream> <thread>)
@@ -181,17 +183,16 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
                        ENVIRONMENT "${sanitizer_options}")
 endif()
 
-# Scripts that run whole programs: tests/examples/<name>_test.sh BUILD_DIRECTORY. `./dev test --all`
-# builds only the target quick_examples, and leaves the tests with the label `long` to `./dev ci`.
+# Scripts that run whole programs, and take the build directory: each tests/examples/<name>_test.sh,
+# and the Python scripts listed below. `./dev test --all` builds only the target quick_examples, and
+# leaves the tests with the label `long` to `./dev ci`.
 if(COPPICE_EXAMPLES)
   add_custom_target(quick_examples)
   add_dependencies(quick_examples coppice_command auction auction_test devices_test first hits sensor
                    tickets)
   add_dependencies(deterministic_tests auction_test devices_test)
-  file(GLOB scripts CONFIGURE_DEPENDS examples/*_test.sh)
-  foreach(script IN LISTS scripts)
-    cmake_path(GET script STEM name)
-    add_test(NAME examples.${name} COMMAND ${script} ${PROJECT_BINARY_DIR})
+  function(example_test name)  # example_test(NAME COMMAND...)
+    add_test(NAME examples.${name} COMMAND ${ARGN} ${PROJECT_BINARY_DIR})
     # Long enough for machines that have much else to do; the scripts end what hangs long before.
     set_tests_properties(examples.${name} PROPERTIES TIMEOUT 600 LABELS examples)
     if(name STREQUAL "core_libraries_test")  # which only inspects files
@@ -202,10 +203,19 @@ if(COPPICE_EXAMPLES)
     if(NOT name MATCHES "^(auction|core_libraries|sensor|tickets)_test$")
       set_property(TEST examples.${name} APPEND PROPERTY LABELS long)
     endif()
+  endfunction()
+  file(GLOB scripts CONFIGURE_DEPENDS examples/*_test.sh)
+  foreach(script IN LISTS scripts)
+    cmake_path(GET script STEM name)
+    example_test(${name} ${script})
+  endforeach()
+  foreach(name access bad_requests bank booking chaos deployments devices fleet https pods scaling
+               settings stock stores streams wrappers)
+    example_test(${name}_test ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/examples/${name}.py)
   endforeach()
   foreach(scenario leak backlog)  # each waits for five minutes
     add_test(NAME exhaustion.${scenario}
-             COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/examples/exhaustion.py
+             COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/examples/exhaustion.py
                      ${PROJECT_BINARY_DIR} ${scenario})
     set_tests_properties(exhaustion.${scenario} PROPERTIES TIMEOUT 900 LABELS servers COST 100
                          SKIP_RETURN_CODE 77)
@@ -217,14 +227,15 @@ if(COPPICE_EXAMPLES)
   endforeach()
   add_test(NAME build_fleet_1
            COMMAND ${CMAKE_COMMAND} --build ${PROJECT_BINARY_DIR} --target fleet fleet_1)
-  add_test(NAME fleet.upgrade COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples/fleet_test.sh
+  add_test(NAME fleet.upgrade COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/examples/fleet.py
                                       ${PROJECT_BINARY_DIR} --upgrade --chaos 30s)
   set_tests_properties(build_fleet_1 fleet.upgrade PROPERTIES TIMEOUT 900 LABELS servers)
   set_tests_properties(build_fleet_1 PROPERTIES FIXTURES_SETUP fleet_1 RUN_SERIAL ON)
   set_tests_properties(fleet.upgrade PROPERTIES FIXTURES_REQUIRED fleet_1 PROCESSORS 2 COST 100)
   foreach(server etcd postgresql)
     add_test(NAME smoke.stock_${server}
-             COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples/stock_test.sh ${PROJECT_BINARY_DIR} ${server})
+             COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/examples/stock.py
+                     ${PROJECT_BINARY_DIR} ${server})
     set_tests_properties(smoke.stock_${server} PROPERTIES TIMEOUT 600 LABELS "servers;smoke")
   endforeach()
   set(script ${CMAKE_CURRENT_SOURCE_DIR}/examples/command_results.sh ${PROJECT_BINARY_DIR})
@@ -234,7 +245,7 @@ if(COPPICE_EXAMPLES)
   set_tests_properties(smoke.command_results examples.command_results PROPERTIES
                        TIMEOUT 900 COST 100 LABELS servers)
   set_property(TEST smoke.command_results APPEND PROPERTY LABELS smoke)
-  set(script python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/examples/restore_guard.py ${PROJECT_BINARY_DIR})
+  set(script ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/examples/restore_guard.py ${PROJECT_BINARY_DIR})
   add_test(NAME smoke.restore_guard COMMAND ${script} --match forgotten_shard)
   add_test(NAME examples.restore_guard COMMAND ${script} --match "^(?!forgotten_shard)")
   set_tests_properties(smoke.restore_guard examples.restore_guard PROPERTIES

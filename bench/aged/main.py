@@ -43,7 +43,7 @@ def parse_options() -> argparse.Namespace:
     def path(text: str) -> Path:
         return Path(text).resolve()
 
-    parser = argparse.ArgumentParser(prog="bench/aged/run.sh", description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
     add("build", type=path, help="a build directory with bench_aged_service")
     add("--stores", nargs="+", choices=STORES, default=STORES)

@@ -3,7 +3,7 @@
 #
 # A port that is merely unused can be taken before the server binds it. So each script leases blocks
 # of 100 ports from 20000 to 31999, below the range of outgoing connections. A lease is a lock on a
-# folder, and ends when the script and its children have exited. tests/examples/ports.py and
+# folder, and ends when the script and its children have exited. tests/harness/ports.py and
 # tests/support/ports.hpp take the same locks.
 #
 # All users of a machine share the folders, so TMPDIR does not move them. A lock needs only read

@@ -9,8 +9,6 @@ import sys
 import time
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "examples"))
-
 from cluster import Failure, eventually, load, require, run_scenarios
 from shop import Shop, call, call_in_trace, dashboard_of
 from webdriver import DOWN, END, ENTER, ESCAPE, HOME, LEFT, RIGHT, TAB, Browser, is_installed

@@ -14,13 +14,11 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NoReturn
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tests/examples"))
-
 from cluster import DEADLINE, Process, eventually, require, run_scenarios, shows
 from ports import free_ports
 from webdriver import Browser, is_installed
 
+ROOT = Path(__file__).resolve().parents[2]
 BUILD = Path(sys.argv[1]).resolve()
 
 CLIENT = """

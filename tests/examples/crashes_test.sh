@@ -4,4 +4,4 @@
 ulimit -c 0
 # The test checks the signal that ends each process, which a sanitizer would turn into an exit code.
 export ASAN_OPTIONS=handle_segv=0:use_sigaltstack=0 TSAN_OPTIONS=handle_segv=0:report_signal_unsafe=0
-exec python3 -B -u "$(dirname "$0")/crashes.py" "$@"
+exec "$(dirname "$0")/../harness/run.sh" "$(dirname "$0")/crashes.py" "$@"

@@ -293,7 +293,7 @@ def test_hooks(build: Path, rounds: int, seed: int, shards: int) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="faults.sh", description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="a build directory with the examples")
     parser.add_argument("--rounds", type=int, default=5, help="each round has every kind of fault")
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))

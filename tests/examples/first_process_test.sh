@@ -7,4 +7,4 @@ if ! unshare --user --map-root-user --pid --fork true; then
   echo "skipped: it needs user and PID namespaces"
   exit 77
 fi
-exec python3 -B -u "$(dirname "$0")/first_process.py" "$@"
+exec "$(dirname "$0")/../harness/run.sh" "$(dirname "$0")/first_process.py" "$@"

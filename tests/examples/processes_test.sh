@@ -2,4 +2,4 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # Child processes of real nodes. Usage: processes_test.sh BUILD_DIRECTORY [SCENARIO]
 ulimit -c 0
-exec python3 -B -u "$(dirname "$0")/processes.py" "$@"
+exec "$(dirname "$0")/../harness/run.sh" "$(dirname "$0")/processes.py" "$@"

@@ -5,4 +5,4 @@ if ! command -v redis-cli >/dev/null; then
   echo "SKIPPED: redis-cli is missing; install the package redis-tools"
   exit 77
 fi
-exec python3 -B -u "$(dirname "$0")/pubsub.py" "$@"
+exec "$(dirname "$0")/../harness/run.sh" "$(dirname "$0")/pubsub.py" "$@"

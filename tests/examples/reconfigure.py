@@ -309,7 +309,7 @@ def test_old_up(build: Path, old_coppice: Path) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="reconfigure.sh", description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="a build directory with the examples")
     parser.add_argument("--rounds", type=int, default=2, choices=range(1, 11), metavar="1..10",
                         help="each round adds, moves and removes a node")

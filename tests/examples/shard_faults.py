@@ -243,7 +243,7 @@ def test_reports(options: argparse.Namespace) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="shard_faults.sh", description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path,
                         help="a build directory with transfers_service and the examples")
     parser.add_argument("--transfers", type=int, default=32_000)

@@ -369,7 +369,7 @@ def test_transfers(options: argparse.Namespace) -> None:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="transfers.sh", description=__doc__)
+    parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="a build directory with transfers_service")
     parser.add_argument("--transfers", type=int, default=100_000)
     parser.add_argument("--faults", type=int, default=100)

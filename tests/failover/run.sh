@@ -33,5 +33,5 @@ mkdir -p /run/netns
 mount -t tmpfs none /run/netns
 mount -t tmpfs none /dev/shm
 # This shell remains process 1, which reaps the children of killed servers.
-PATH=$build/runtime:$PATH PYTHONPATH=$here/../examples python3 -B -u "$here/$1.py" "$build" "${@:3}"
+PATH=$build/runtime:$PATH "$here/../harness/run.sh" "$here/$1.py" "$build" "${@:3}"
 exit

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Runs nodes and their store as real processes on loopback. Shared with tests/upgrade."""
+"""Runs nodes and their store as real processes on loopback."""
 import contextlib
 import http.client
 import json

@@ -10,13 +10,15 @@ from pathlib import Path
 
 from cluster import DEADLINE, require
 
+SCRIPT = Path(__file__).resolve().parents[1] / "examples/transfers/servers.sh"
+
 
 class Servers:
     def __init__(self, build: Path, kind: str, folder: Path) -> None:
         folder.mkdir()
         with open(folder / "servers.log", "ab") as log:
             self.script = subprocess.Popen(
-                [Path(__file__).resolve().parent / "transfers/servers.sh", build, kind], cwd=folder,
+                [SCRIPT, build, kind], cwd=folder,
                 text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
 
     def read_line(self) -> str:

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""The scenarios of the Kafka conformance suite; see conformance.sh."""
+"""Runs three nodes against librdkafka's mock cluster, or against the cluster in KAFKA_BOOTSTRAP.
+
+Build the target kafka_service first.
+"""
 import contextlib
 import functools
 import os
@@ -390,7 +393,7 @@ SCENARIOS: Sequence[Callable[[Path], None]] = (
 
 def main() -> int:
     if len(sys.argv) not in (2, 3):
-        print("usage: conformance.sh BUILD_DIRECTORY [SCENARIO]")
+        print("usage: conformance.py BUILD_DIRECTORY [SCENARIO]")
         return 2
     build = Path(sys.argv[1]).resolve()
     scenarios = {each.__name__: functools.partial(each, build) for each in SCENARIOS}

@@ -27,7 +27,7 @@ foreach(name producer_test consumer_test health_test resend_test)
 endforeach()
 
 function(kafka_scenario test scenario labels)
-  add_test_or_skip(${test} ${CMAKE_CURRENT_SOURCE_DIR}/kafka/conformance.sh
+  add_test_or_skip(${test} ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/kafka/conformance.py
                            ${PROJECT_BINARY_DIR} ${scenario})
   set_tests_properties(${test} PROPERTIES TIMEOUT 900 LABELS "${labels}"
                        FIXTURES_REQUIRED kafka_service ENVIRONMENT "${sanitizer_options}")

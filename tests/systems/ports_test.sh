@@ -13,7 +13,7 @@ if [ "${2:-}" != inside ]; then
 fi
 
 here=$(dirname "$0")
-exec 3<"$here/../../examples/tickets/ports.sh" 4<"$here/../examples/ports.py" 5<"$1"
+exec 3<"$here/../../examples/tickets/ports.sh" 4<"$here/../harness/ports.py" 5<"$1"
 mount -t tmpfs -o mode=1777 none /tmp  # may hide the checkout
 mount -t tmpfs -o ro none /run
 cd /tmp

@@ -26,6 +26,7 @@ done
 root=$(realpath "$(dirname "$0")/../..")
 # shellcheck source=tests/upgrade/releases.sh
 source "$root/tests/upgrade/releases.sh"
+harness=$root/tests/harness/run.sh
 work=$root/build/upgrade
 jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
 mkdir -p "$work"
@@ -64,16 +65,16 @@ compile() {  # compile NAME VERSION SOURCE FLAG...
 
 play() {  # play SCRIPT ARGUMENT...
   local output code=0
-  output=$(python3 -B -u "$root/tests/upgrade/$1" "$work" "${@:2}" 2>&1) || code=1
+  output=$("$harness" "$root/tests/upgrade/$1" "$work" "${@:2}" 2>&1) || code=1
   printf -- '-- %s\n%s\n' "$*" "$output"
   return $code
 }
 deploy_over() {  # deploy_over RELEASE SCENARIO
-  "$root/tests/examples/deployments_test.sh" "$build" --old "$work/lockers-$1" --only "$2" |
+  "$harness" "$root/tests/examples/deployments.py" "$build" --old "$work/lockers-$1" --only "$2" |
     sed "s/^/$1: /"
 }
 reconfigure_under_old_launcher() {  # reconfigure_under_old_launcher RELEASE
-  "$root/tests/examples/reconfigure.sh" "$build" --old-coppice "$work/$1/bin/coppice" \
+  "$harness" "$root/tests/examples/reconfigure.py" "$build" --old-coppice "$work/$1/bin/coppice" \
     --only old_up
 }
 
@@ -127,7 +128,7 @@ if [ ${#scenarios[@]} -eq 0 ]; then
   exit 2
 fi
 
-export root work build PYTHONPATH=$root/tests/examples
+export root work build harness
 export -f compile play deploy_over reconfigure_under_old_launcher
 in_parallel() {  # in_parallel COUNT CALL...: fails if any call fails
   printf '%s\n' "${@:2}" | xargs -d '\n' -n 1 -P "$1" bash -o pipefail -c || exit 1

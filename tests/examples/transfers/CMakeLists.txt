@@ -13,9 +13,10 @@ add_test(NAME build_transfers_service
 set_tests_properties(build_transfers_service PROPERTIES
                      TIMEOUT 1800 LABELS servers FIXTURES_SETUP transfers_service RUN_SERIAL ON)
 
+set(harness ${PROJECT_SOURCE_DIR}/tests/harness/run.sh)
 foreach(server etcd postgresql rabbitmq)
   add_test(NAME transfers.${server}
-           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/../transfers.sh ${PROJECT_BINARY_DIR}
+           COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/../transfers.py ${PROJECT_BINARY_DIR}
                    --server ${server} --transfers 5000 --faults 10)
   set_tests_properties(transfers.${server} PROPERTIES
                        TIMEOUT 900 LABELS servers FIXTURES_REQUIRED transfers_service
@@ -23,6 +24,7 @@ foreach(server etcd postgresql rabbitmq)
 endforeach()
 
 add_test(NAME smoke.shards
-         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/../shard_faults.sh ${PROJECT_BINARY_DIR} --only smoke)
+         COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/../shard_faults.py ${PROJECT_BINARY_DIR}
+                 --only smoke)
 set_tests_properties(smoke.shards PROPERTIES
                      TIMEOUT 900 LABELS "servers;smoke" FIXTURES_REQUIRED transfers_service COST 100)
