@@ -46,9 +46,6 @@ class Site(Launched):
         """An empty database."""
         return self.server.create_database()
 
-    def start(self) -> None:
-        self.__enter__()
-
     def edit(self, pattern: str, text: str) -> None:
         edited, count = re.subn(pattern, text, self.file.read_text())
         require(count == 1, f"the cluster file has '{pattern}' {count} times")

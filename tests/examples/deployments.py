@@ -319,7 +319,7 @@ def seemingly_down() -> None:
         check_fails("not checked: the store")
         for file in cluster.folder.glob("real.db*"):
             file.unlink()
-        cluster.__enter__()
+        cluster.start()
 
 
 def local_program() -> None:
@@ -350,7 +350,7 @@ def local_program() -> None:
         check("--allow-down")
         cluster.restart("--check", "--program", "/bin/true", "--allow-down", code=1)
         cluster.edit("program = .*", 'program = "./lockers"')
-        cluster.__enter__()
+        cluster.start()
 
 
 def dropped_event() -> None:
@@ -487,7 +487,7 @@ def many_records() -> None:
         copy_record(cluster.folder / "copy.db")
         cluster.coppice("store", "restore", "copy.db")
         cluster.install("one-way")
-        cluster.__enter__()
+        cluster.start()
         shows(cluster.restart("--check"), "state of 'lockers' is still needed.*state migrate lockers")
         pause = OPTIONS.records / 20_000
         time.sleep(pause)  # for the scan that fills the catalog

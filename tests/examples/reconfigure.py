@@ -9,25 +9,23 @@ import functools
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from cluster import DEADLINE, Node, Process, eventually, load, request, require, run_scenarios
+from cluster import DEADLINE, Fixture, Node, eventually, load, request, require, run_scenarios
 from faults import Order, Orders
 from ports import free_ports
 
 
-class Site:
-    """A cluster file that can be edited. A failed test leaves its folder with the logs."""
+class Site(Fixture):
+    """A cluster file that can be edited."""
 
     def __init__(self, build: Path, example: str, *names: str) -> None:
-        self.folder = Path(tempfile.mkdtemp(prefix="coppice-test-"))
+        super().__init__()
         os.environ["COPPICE_RUNTIME_DIR"] = str(self.folder / "run")
         self.command = build / "runtime/coppice"
         self.program = build / "examples" / example / example
@@ -35,26 +33,13 @@ class Site:
         self.header = '[cluster]\nname = "test"\n[tls]\ninsecure = true\n'
         self.entries: dict[str, dict[str, Any]] = {}
         self.nodes: list[Node] = []
-        self.up = Process("up", self.folder)
-        self.processes = [self.up]
+        self.up = self.add_process("up")
         for name in names:
             self.add(name)
 
-    def __enter__(self) -> "Site":
-        return self
-
-    def __exit__(self, failed: object, *_: object) -> None:
-        for process in self.processes:
-            process.close()
-        if failed:
-            print(f"The logs and the store are in {self.folder}")
-        else:
-            shutil.rmtree(self.folder)
-
     def add(self, name: str) -> Node:
-        node = Node(name, Process(name, self.folder), *(next(self.ports) for _ in range(3)))
+        node = Node(name, self.add_process(name), *(next(self.ports) for _ in range(3)))
         self.nodes.append(node)
-        self.processes.append(node.process)
         self.entries[name] = {
             "program": str(self.program),
             "roles": ["door" if name == "door" else "counter"],
@@ -247,8 +232,7 @@ def test_store_typo(build: Path) -> None:
         eventually(lambda: incarnations(site.nodes))
         site.header = correct
         site.coppice("restart", fails="does not serve the store file")
-        store = Process("store", site.folder)
-        site.processes.append(store)
+        store = site.add_process("store")
         store.start(site.command, "store", "serve")
         eventually(lambda: require((site.folder / "test.db-socket").exists(), "no store runs"))
         site.coppice("restart")

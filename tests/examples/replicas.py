@@ -206,7 +206,7 @@ def from_a_file() -> None:
         shows(cluster.coppice("store", "serve", "--data", "test.db", code=2), "is not created")
         file = cluster.folder / "cluster.toml"
         file.write_text(file.read_text().replace('address = "127.0.0.1', 'address = "127.0.0.2'))
-        cluster.__enter__()
+        cluster.start()
         cluster.count(0)
         cluster.leader()
         before = [cluster.etcd(member) for member in (1, 2, 3)]
@@ -316,7 +316,7 @@ def differing_members() -> None:
         cluster.up.stop()
         database = cluster.folder / "test.store/member-2/member/snap/db"
         database.write_bytes(database.read_bytes().replace(b"the right value", b"the wrong value"))
-        cluster.__enter__()
+        cluster.start()
         with cluster.loaded():
             eventually(lambda: shows(cluster.coppice("status", "--strict", code=1),
                                      "different data: member 2 has another hash than members 1, 3"))
@@ -330,7 +330,7 @@ def differing_members() -> None:
         eventually(lambda: cluster.coppice("store", "recover", "--member", "1", "--yes"))
         eventually(lambda: [cluster.ask(number, "kv/range", key="YQ==") for number in numbers])
         eventually(cluster.check_members_agree)
-        cluster.__enter__()
+        cluster.start()
         cluster.count(0)
         cluster.leader()
         for member in members:
@@ -352,7 +352,7 @@ def copied_cluster() -> None:
             # In the original, a changed `port` has no effect.
             file = original.folder / "cluster.toml"
             file.write_text(file.read_text().replace(f"port = {original.port}", f"port = {copy.port}"))
-            original.__enter__()
+            original.start()
             original.count(0)
             shows(original.log(), f"the members stay at 127.0.0.1:{original.port}")
             shows(original.coppice("config", "check"), "warning: the members stay at")

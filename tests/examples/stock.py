@@ -105,7 +105,7 @@ def event_sourcing() -> None:
             config = cluster.folder / "cluster.toml"
             config.write_text(config.read_text().replace('name = "test"', 'name = "restored"'))
         cluster.coppice("store", "restore", "all.db")
-        cluster.__enter__()
+        cluster.start()
         cluster.move(0)
         eventually(cluster.check_rows)
 
@@ -123,7 +123,7 @@ def full_stops() -> None:
 
     def scans_at_start() -> bool:
         logged = len(cluster.log())
-        cluster.__enter__()
+        cluster.start()
         check = cluster.coppice("restart", "--check")
         eventually(check_index)
         scans = "compared with the records" in cluster.log()[logged:]

@@ -12,6 +12,7 @@ import sys
 import tempfile
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -22,6 +23,7 @@ from ports import free_ports
 
 # Seconds. Only ends a test that hangs: it is far longer than any step needs.
 DEADLINE = float(os.environ.get("COPPICE_TEST_DEADLINE", "120"))
+PRINTED_LOG_LINES = 20
 
 
 class Failure(Exception):
@@ -98,6 +100,55 @@ class Process:
             self.child.wait()
 
 
+class Fixture:
+    """Owns the temporary folder and the processes of a scenario.
+
+    Leaving its `with` block kills the processes. If the scenario has passed, the folder is deleted.
+    Otherwise the folder is kept, and the end of each log in it is printed.
+    """
+
+    def __init__(self) -> None:
+        self.folder = Path(tempfile.mkdtemp(prefix="coppice-test-"))
+        self.processes: list[Process] = []
+        self.children: list[subprocess.Popen[str]] = []  # commands and clients, which end first
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, failed: object, *_: object) -> None:
+        passed = False
+        try:
+            for child in self.children:
+                child.kill()
+                child.wait()
+            if not failed:
+                self.shut_down()
+                passed = True
+        finally:
+            for process in reversed(self.processes):
+                process.close()
+            if passed:
+                shutil.rmtree(self.folder)
+            else:
+                self.print_logs()
+
+    def add_process(self, name: str) -> Process:
+        """Returns a process that is not started yet, and that logs to NAME.log in the folder."""
+        process = Process(name, self.folder)
+        self.processes.append(process)
+        return process
+
+    def shut_down(self) -> None:
+        """A subclass can check a graceful stop here. Runs only if the scenario has not failed."""
+
+    def print_logs(self) -> None:
+        for path in sorted(filter(Path.is_file, self.folder.glob("*.log"))):
+            with path.open(errors="replace") as log:
+                lines = deque(log, PRINTED_LOG_LINES)
+            print(f"-- the end of {path.name}\n{''.join(lines).rstrip()}")
+        print(f"The logs and the store are in {self.folder}")
+
+
 @dataclass(eq=False)
 class Node:
     name: str
@@ -128,17 +179,17 @@ class Node:
                 f"and {'any' if dead is None else dead} dead letters, but reports {queue}")
 
 
-class Cluster:
-    """Three nodes and an SQLite store. A failed test leaves its folder with the logs."""
+class Cluster(Fixture):
+    """Three nodes and an SQLite store."""
 
     def __init__(self, settings: str, roles: Sequence[Sequence[str]] = ((), (), ())) -> None:
         """`settings` is TOML that continues the table [cluster]."""
-        self.folder = Path(tempfile.mkdtemp(prefix="coppice-test-"))
+        super().__init__()
         os.environ["COPPICE_RUNTIME_DIR"] = str(self.folder / "run")
-        self.store = Process("store", self.folder)
+        self.store = self.add_process("store")
         self.store_file = self.folder / "test.db"
         ports = free_ports(9)
-        self.nodes = [Node(name, Process(name, self.folder), *ports[i::3])
+        self.nodes = [Node(name, self.add_process(name), *ports[i::3])
                       for i, name in enumerate(("alpha", "beta", "gamma"))]
         lines = ["[cluster]", 'name = "test"', settings, "[tls]", "insecure = true"]
         for node, own_roles in zip(self.nodes, roles):
@@ -146,18 +197,6 @@ class Cluster:
                       f'address = "127.0.0.1:{node.peer_port}"',
                       f'http = "127.0.0.1:{node.admin_port}"']
         (self.folder / "cluster.toml").write_text("\n".join(lines) + "\n")
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, failed: object, *_: object) -> None:
-        for node in self.nodes:
-            node.process.close()
-        self.store.close()
-        if failed:
-            print(f"The logs and the store are in {self.folder}")
-        else:
-            shutil.rmtree(self.folder)
 
     def start_store(self, coppice: Path) -> None:
         self.store.start(coppice, "store", "serve", "cluster.toml")

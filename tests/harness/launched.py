@@ -3,29 +3,27 @@
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
-import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from cluster import DEADLINE, Process, eventually, request, require
+from cluster import DEADLINE, Fixture, eventually, request, require
 from ports import consecutive_ports
 
 
-class Launched:
-    """A failed test leaves its folder with the logs."""
+class Launched(Fixture):
+    """Its `with` block begins when the nodes are healthy, and ends with a graceful stop."""
 
     def __init__(self, build: Path, program: str, nodes: tuple[int, int], *,
                  arguments: Sequence[str] = (), settings: str = "", tls: bool = False,
                  listen_flag: str = "--door") -> None:
         """`nodes` is the range's min and max. `settings` continues the table [cluster]."""
+        super().__init__()
         self.command = build / "runtime/coppice"
-        self.folder = Path(tempfile.mkdtemp(prefix="coppice-test-"))
         self.environment = dict(os.environ, COPPICE_RUNTIME_DIR=str(self.folder / "run"))
-        self.up = Process("up", self.folder)
+        self.up = self.add_process("up")
         peers = consecutive_ports(3 * nodes[1])
         self.admin, self.door = peers + nodes[1], peers + 2 * nodes[1]
         files = 'ca = "tls/ca.crt"\ncertificate = "tls/{node}.crt"\nkey = "tls/{node}.key"'
@@ -44,32 +42,25 @@ http_tls = {json.dumps(tls)}
 program = "{build / program}"
 arguments = {json.dumps([listen_flag, f"127.0.0.1:{{{self.door}+n}}", *arguments])}
 """)
-        self.children: list[subprocess.Popen[str]] = []
         if tls:
             self.coppice("cert", "init", "tls", "--cluster", "test")
             self.coppice("cert", "issue", "tls", "node")
 
     def __enter__(self) -> Self:
-        self.up.start("env", f"COPPICE_RUNTIME_DIR={self.folder / 'run'}", self.command, "up")
         try:
-            eventually(self.check_healthy)
-        except BaseException:
-            self.up.close()
+            self.start()
+        except BaseException as failure:
+            self.__exit__(type(failure))
             raise
         return self
 
-    def __exit__(self, failed: object, *_: object) -> None:
-        for child in self.children:
-            child.kill()
-            child.wait()
-        try:
-            if not failed:
-                self.up.stop(signal.SIGTERM)
-                shutil.rmtree(self.folder)
-        finally:
-            self.up.close()
-            if self.folder.exists():
-                print(f"The logs and the store are in {self.folder}")
+    def start(self) -> None:
+        """Starts `up`, and waits for its nodes. A scenario calls this after it has stopped `up`."""
+        self.up.start("env", f"COPPICE_RUNTIME_DIR={self.folder / 'run'}", self.command, "up")
+        eventually(self.check_healthy)
+
+    def shut_down(self) -> None:
+        self.up.stop(signal.SIGTERM)
 
     def spawn(self, *arguments: str) -> "subprocess.Popen[str]":
         child = subprocess.Popen([self.command, *arguments], cwd=self.folder, env=self.environment,
