@@ -15,8 +15,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import DEADLINE, Failure, load, require
-from formation import STANDBYS, STUCK_SECONDS, Formation, within
+from cluster import DEADLINE, Failure, load, require, within
+from formation import STANDBYS, STUCK_SECONDS, Formation
 from history import longest_gap, lost_writes, stale_reads, write_times
 from injector import FAULTS, Injector
 from machines import Machine, network

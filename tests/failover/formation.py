@@ -2,11 +2,10 @@
 """The runbook's three servers and monitor. Every set-up and repair executes the page's commands."""
 import os
 import shutil
-import time
 from collections.abc import Callable
 from pathlib import Path
 
-from cluster import DEADLINE, Failure, require
+from cluster import DEADLINE, Failure, within
 from machines import Machine, run
 from page import Page
 
@@ -15,16 +14,6 @@ PSQL = f"/usr/lib/postgresql/{VERSION}/bin/psql"
 PROFILE = ". /etc/pgautofailover/profile\n"
 STANDBYS = "pg_stat_replication WHERE sync_state IN ('quorum', 'sync') AND state = 'streaming'"
 STUCK_SECONDS = 45
-
-
-def within(seconds: float, condition: Callable[[], object]) -> bool:
-    """Whether the condition becomes true in time."""
-    end = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > end:
-            return False
-        time.sleep(0.5)
-    return True
 
 
 class Formation:

@@ -5,7 +5,8 @@ import signal
 import time
 from collections.abc import Callable
 
-from formation import PROFILE, STUCK_SECONDS, Formation, within
+from cluster import within
+from formation import PROFILE, STUCK_SECONDS, Formation
 from machines import Host, Machine, partition
 from workload import Workload
 

@@ -12,8 +12,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from cluster import DEADLINE, Process, load, require
-from formation import within
+from cluster import DEADLINE, Process, load, require, within
 from history import Reply
 from machines import Host, run
 

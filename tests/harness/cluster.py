@@ -35,17 +35,32 @@ def require(condition: object, message: str) -> None:
         raise Failure(message)
 
 
-def eventually(check: Callable[[], object]) -> None:
+def within(seconds: float, condition: Callable[[], object], interval: float = 0.5) -> bool:
+    """Whether the condition becomes true in time. A Failure that it raises ends the wait."""
+    end = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > end:
+            return False
+        time.sleep(interval)
+    return True
+
+
+def eventually(check: Callable[[], object], *, seconds: float = DEADLINE,
+               interval: float = 0.1) -> None:
     """Repeats `check` until it passes. At the deadline, raises its last failure."""
-    end = time.monotonic() + DEADLINE
-    while True:
+    last_failure = ""
+
+    def passes() -> bool:
+        nonlocal last_failure
         try:
             check()
-            return
         except Failure as failure:
-            if time.monotonic() > end:
-                raise Failure(f"after {DEADLINE:.0f} s: {failure}") from None
-        time.sleep(0.1)
+            last_failure = str(failure)
+            return False
+        return True
+
+    if not within(seconds, passes, interval):
+        raise Failure(f"after {seconds:.0f} s: {last_failure}")
 
 
 def shows(text: str, *patterns: str) -> None:

@@ -15,8 +15,8 @@ endforeach()
 
 if(COPPICE_TESTS)
   add_test(NAME kubernetes.chart
-           COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/chart_test.py
-                   $<TARGET_FILE:coppice_command>)
+           COMMAND ${PROJECT_SOURCE_DIR}/tests/harness/run.sh
+                   ${CMAKE_CURRENT_SOURCE_DIR}/chart_test.py $<TARGET_FILE:coppice_command>)
   set_tests_properties(kubernetes.chart PROPERTIES
                        TIMEOUT 300 LABELS "kubernetes;tools" SKIP_RETURN_CODE 77)
 endif()

@@ -3,9 +3,10 @@
 import json
 import re
 
+from cluster import require
 from namespace import Pod
 from release import Release
-from support import require, require_refusal, require_throughout, wait_until
+from support import require_refusal, require_throughout, wait_until
 
 
 def wait_for_files(shop: Release) -> dict[str, str]:

@@ -9,8 +9,9 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import images
+from cluster import Failure, require
 from release import Release
-from support import CHART, Failure, require, require_refusal, run, wait_until
+from support import CHART, require_refusal, run, wait_until
 
 RELEASED_CHART = "/run/tools/chart-0.5"  # see tools.sh
 COMMON = (f"image={images.GOOD},program={images.PROGRAM},store.url=postgresql://database/shop,"

@@ -4,10 +4,11 @@ from pathlib import Path
 
 import database
 import images
+from cluster import require
 from load import checked_load
 from namespace import Namespace
 from release import Release
-from support import CHART, MANUAL, request, require, require_refusal, run
+from support import CHART, MANUAL, request, require_refusal, run
 
 
 def install(shop: Release) -> None:

@@ -10,7 +10,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 
-from support import request, require, wait_until
+from cluster import require
+from support import request, wait_until
 
 
 class Load:

@@ -16,10 +16,10 @@ import images
 import install_steps
 import pod_steps
 import upgrade_steps
+from cluster import require
 from load import checked_load
 from memory_step import memory
 from release import Release
-from support import require
 
 Step = Callable[[Release], None]
 

@@ -2,8 +2,9 @@
 """The step that reads more keys than fit into the pods' memory."""
 from pathlib import Path
 
+from cluster import require
 from release import Release
-from support import PATIENCE_SECONDS, request, require, run, wait_until
+from support import PATIENCE_SECONDS, request, run, wait_until
 
 RATE = 900
 

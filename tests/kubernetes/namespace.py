@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from support import require, run, wait_until
+from cluster import require
+from support import run, wait_until
 
 
 @dataclass(frozen=True)

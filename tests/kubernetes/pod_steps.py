@@ -4,8 +4,9 @@ import os
 import signal
 from functools import partial
 
+from cluster import Failure, require
 from release import Release
-from support import Failure, request, require, wait_until
+from support import request, wait_until
 
 
 def delete(shop: Release) -> None:

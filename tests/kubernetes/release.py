@@ -8,8 +8,9 @@ from pathlib import Path
 
 import database
 import images
+from cluster import Failure, require
 from namespace import Namespace, Pod
-from support import CHART, Failure, require, run
+from support import CHART, run
 
 
 class Release(Namespace):

@@ -7,8 +7,9 @@
 # caller's. Its processes, mounts and state end with the first process of the namespaces.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
+main=("$here/../harness/run.sh" "$here/main.py")
 for argument; do
-  case $argument in -h | --h*) exec /usr/bin/python3 -B "$here/main.py" --help ;; esac
+  case $argument in -h | --h*) exec "${main[@]}" --help ;; esac
 done
 build=$(realpath "${1:?usage: run.sh BUILD_DIRECTORY [STEP...] [--keys COUNT]}")
 tools=$(realpath -m "$here/../../build/kubernetes")
@@ -43,7 +44,7 @@ clean_up() {
   done
 }
 
-/usr/bin/python3 -B "$here/main.py" --only-parse "$@"
+"${main[@]}" --only-parse "$@"
 [ "$(id -u)" -eq 0 ] || skip "the cluster needs root"
 [ -d /sys/fs/cgroup/memory ] || skip "the cluster needs cgroup v1"
 grep -qw overlay /proc/filesystems || skip "the cluster needs overlayfs"
@@ -63,6 +64,6 @@ create_cgroups
   for group in "${groups[@]}"; do echo $BASHPID >"$group/cgroup.procs"; done
   # The empty environment keeps the caller's Kubernetes, Helm and proxy settings out.
   exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin setpriv --pdeathsig KILL "${namespaces[@]}" \
-    "$here/machine.sh" "$tools" /usr/bin/python3 -B -u "$here/main.py" "$build" "${@:2}"
+    "$here/machine.sh" "$tools" "${main[@]}" "$build" "${@:2}"
 ) &
 wait $!

@@ -6,18 +6,11 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from cluster import Failure, eventually, require
+
 MANUAL = Path(__file__).resolve().parents[2] / "docs/operating/kubernetes"
 CHART = str(MANUAL / "chart")
 PATIENCE_SECONDS = 240
-
-
-class Failure(Exception):
-    pass
-
-
-def require(condition: object, message: str) -> None:
-    if not condition:
-        raise Failure(message)
 
 
 def run(*command: str, stdin: str = "", timeout: float = 2 * PATIENCE_SECONDS) -> str:
@@ -39,15 +32,11 @@ def require_refusal(action: Callable[[], object], reason: str) -> None:
 
 def wait_until(what: str, condition: Callable[[], object], interval: float = 1) -> None:
     """A condition that raises a Failure counts as false."""
-    deadline, last = time.monotonic() + PATIENCE_SECONDS, ""
-    while time.monotonic() < deadline:
-        try:
-            if condition():
-                return
-        except Failure as failure:
-            last = f"; last failure: {failure}"
-        time.sleep(interval)
-    raise Failure(f"timed out waiting until {what}{last}")
+    try:
+        eventually(lambda: require(condition(), "the condition is false"),
+                   seconds=PATIENCE_SECONDS, interval=interval)
+    except Failure as failure:
+        raise Failure(f"timed out waiting until {what}, {failure}") from None
 
 
 def require_throughout(seconds: float, what: str, condition: Callable[[], object]) -> None:

@@ -4,8 +4,9 @@ import json
 import re
 
 import images
+from cluster import require
 from release import Release
-from support import request, require, require_refusal, require_throughout, wait_until
+from support import request, require_refusal, require_throughout, wait_until
 
 
 def good_build(shop: Release) -> None:
