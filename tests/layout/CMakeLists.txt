@@ -77,6 +77,14 @@ add_test(NAME layout.new_code_refuses_what_it_should
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_new_code.sh)
 set_tests_properties(layout.new_code_refuses_what_it_should PROPERTIES COST 40 LABELS lint)
 
+add_test(NAME layout.new_python
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/new_python.sh ${PROJECT_SOURCE_DIR})
+add_test(NAME layout.new_python_refuses_what_it_should
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_new_python.sh)
+set_tests_properties(layout.new_python layout.new_python_refuses_what_it_should
+                     PROPERTIES LABELS lint)
+set_tests_properties(layout.new_python PROPERTIES SKIP_RETURN_CODE 77)
+
 # Each row of the semantics names its test.
 add_test(NAME layout.semantics
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/semantics.sh ${PROJECT_SOURCE_DIR})
