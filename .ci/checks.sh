@@ -56,13 +56,13 @@ server_tests() {  # server_tests PRESET CTEST-ARGS...
 }
 # Under a sanitizer, the test kafka.memory is skipped.
 kafka_memory() {
-  need build release kafka_service && step tests/kafka/conformance.sh build/release memory
+  need build release kafka_service && step tests/harness/run.sh tests/kafka/conformance.py build/release memory
 }
 # Under a sanitizer, these tests do not check the node's peak.
 stalled_clients_memory() {
   need build release coppice_command pubsub workers_service || return
   step tests/examples/pubsub_test.sh build/release under_load
-  step tests/examples/streams_test.sh build/release stalled_crowd
+  step tests/harness/run.sh tests/examples/streams.py build/release stalled_crowd
 }
 migration='^engines\.migration_test$'  # a million keys under COPPICE_CHECK
 sanitizer_part() {  # sanitizer_part PRESET PART
@@ -119,10 +119,10 @@ member_faults() { tests/examples/replicas_test.sh build/release --only faults --
 # The phase `faults`, with two clusters at a time.
 release_faults() {
   build_fault_tests || return
-  start transfers tests/examples/transfers.sh build/release
-  step tests/examples/faults.sh build/release
+  start transfers tests/harness/run.sh tests/examples/transfers.py build/release
+  step tests/harness/run.sh tests/examples/faults.py build/release
   collect transfers
-  start reconfigure tests/examples/reconfigure.sh build/release
+  start reconfigure tests/harness/run.sh tests/examples/reconfigure.py build/release
   step member_faults
   collect reconfigure
 }
@@ -172,7 +172,7 @@ run_part() {
     release:servers)
       # Under a sanitizer, the test exhaustion.backlog is skipped. It mostly waits.
       need build release coppice_command filling_service || return
-      start backlog python3 -B -u tests/examples/exhaustion.py build/release backlog
+      start backlog tests/harness/run.sh tests/examples/exhaustion.py build/release backlog
       server_tests asan
       collect backlog
       kafka_memory
@@ -206,11 +206,11 @@ run_part() {
       need build release "${installed_targets[@]}" && step tests/upgrade/run.sh build/release
       ;;
     upgrade:examples) step tests/upgrade/released_examples.sh ;;
-    faults:examples) build_fault_tests && step tests/examples/faults.sh build/release ;;
-    faults:transfers) build_fault_tests && step tests/examples/transfers.sh build/release ;;
+    faults:examples) build_fault_tests && step tests/harness/run.sh tests/examples/faults.py build/release ;;
+    faults:transfers) build_fault_tests && step tests/harness/run.sh tests/examples/transfers.py build/release ;;
     faults:members) build_fault_tests && step member_faults ;;
-    faults:reconfigure) build_fault_tests && step tests/examples/reconfigure.sh build/release ;;
-    faults:shards) build_fault_tests && step tests/examples/shard_faults.sh build/release ;;
+    faults:reconfigure) build_fault_tests && step tests/harness/run.sh tests/examples/reconfigure.py build/release ;;
+    faults:shards) build_fault_tests && step tests/harness/run.sh tests/examples/shard_faults.py build/release ;;
     package) need build release all && step packaged ;;
     servers13:engines) trixie_servers --tests-regex '^engines\.' --exclude-regex "$migration" ;;
     servers13:migration) trixie_servers --tests-regex '^engines\.(migration|release)_test$' ;;
