@@ -16,6 +16,8 @@ function(monitoring_script name)
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/${name}.sh ${PROJECT_BINARY_DIR})
 endfunction()
 monitoring_script(rules_test)
+add_test(NAME monitoring.manual_test
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/manual_test.sh ${PROJECT_SOURCE_DIR})
 if(COPPICE_EXAMPLES)
   monitoring_script(node_metrics_test)
 endif()
