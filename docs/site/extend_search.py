@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Adds Doxygen's pages to the index of the site's search, and removes the listings of source files.
+
+Usage: extend_search.py XML_DIRECTORY SEARCH_INDEX
+"""
+import json
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+from declarations import Declaration, read_declarations
+from listings import is_listing
+
+
+def entry(found: Declaration, text: str, anchor: str = "") -> dict[str, str]:
+    return {"location": f"api/{found.url}{anchor}", "title": f"{found.name} ({found.kind})",
+            "text": text.replace("`", "")}
+
+
+def entries_of(page: Declaration) -> Iterator[dict[str, str]]:
+    if page.kind == "namespace":
+        # The theme takes the first entry with an anchor for the page's own heading.
+        yield entry(page, "")
+        yield entry(page, "", "#top")
+        overloads = {member.name: member for member in reversed(page.members)}
+        yield from (entry(member, member.description) for member in overloads.values())
+    else:
+        # Titles rank first, so an entry for each member would displace the pages of the manual.
+        members = [f"{member.name.rpartition('::')[2]}: {member.description}" for member in page.members]
+        yield entry(page, " ".join([page.description, *members]))
+
+
+def main(xml: Path, file: Path) -> None:
+    index = json.loads(file.read_text())
+    index["docs"] = [found for found in index["docs"] if not is_listing(found["location"])]
+    index["docs"] += [found for page in read_declarations(xml) for found in entries_of(page)]
+    file.write_text(json.dumps(index))
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]), Path(sys.argv[2]))
