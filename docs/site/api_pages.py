@@ -35,15 +35,18 @@ def index_page(pages: list[Declaration]) -> str:
                         key=lambda page: (page.name != "coppice", page.name))
     nested = tuple(f"{page.name}::" for page in namespaces)
     lines = ["# Types and headers", "",
-             "These pages show each public declaration with its full signature and its comment. The",
-             "[API reference](../docs/reference.md) presents the same names by task."]
+             "These pages show each public declaration with its full signature and its comment.",
+             "The [API reference](../docs/reference.md) presents the same names by task."]
     for namespace in namespaces:
         is_top = namespace.name == "coppice"
         types = [found for found in public_types(pages) if
                  (not found.name.startswith(nested) if is_top
                   else found.name.startswith(f"{namespace.name}::"))]
+        if not types and not namespace.members:
+            continue
         title = "coppice" if is_top else f"coppice::{namespace.name}"
-        lines += ["", f"## `{title}`", "", f"The page of {link(namespace)} also lists its functions."]
+        lines += ["", f"## `{title}`", "",
+                  f"The page of {link(namespace)} also lists its functions."]
         if types:
             lines += ["", "| Type | Description |", "|---|---|"]
         lines += [f"| {link(found)} | {found.summary or f'See {link(headers[found.header])}.'} |"

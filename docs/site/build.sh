@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
-# build.sh [--serve]: builds the manual and the API reference as one site, in build/docs. Any warning
-# fails the build. It needs the section [docs] of cmake/packages.txt, and compiles nothing.
+# build.sh [--serve]: builds the manual and the API reference as one site, in build/docs. Any
+# warning fails the build. It needs the section [docs] of cmake/packages.txt, and compiles nothing.
 #
 # --serve then serves the site on 127.0.0.1, at the port COPPICE_DOCS_PORT or 8000. Port 0 selects a
 # free one. Browsers run the search only on a served site.
@@ -21,11 +21,11 @@ run() { python3 -B "$tools/$1" "${@:2}"; }
 rm -rf $work
 run stage_headers.py $work/include
 doxygen $tools/api/Doxyfile
-run check_descriptions.py $work/xml $tools/old_headers.txt
+run check_descriptions.py $work/xml
 
 run stage_manual.py $work
-mkdocs build --strict --config-file $work/mkdocs.yml --site-dir "$PWD/$work/site" 2>$work/mkdocs.log ||
-  { cat $work/mkdocs.log >&2 && exit 1; }
+mkdocs build --strict --config-file $work/mkdocs.yml --site-dir "$PWD/$work/site" \
+  2>$work/mkdocs.log || { cat $work/mkdocs.log >&2 && exit 1; }
 # The list of types, which MkDocs has built, takes the place of Doxygen's empty first page.
 rm $work/html/index.html
 cp -R $work/html/. $work/site/api

@@ -76,4 +76,5 @@ def public_types(pages: list[Declaration]) -> list[Declaration]:
     """Returns all types but the member aliases, such as a request's `reply`, ordered by name."""
     members = [member for page in pages for member in page.members
                if page.kind == "namespace" or member.kind == "enum"]
-    return sorted((found for found in pages + members if found.is_type), key=lambda found: found.name)
+    types = [found for found in pages + members if found.is_type]
+    return sorted(types, key=lambda found: found.name)

@@ -13,7 +13,7 @@ from listings import is_listing
 
 
 def entry(found: Declaration, text: str, anchor: str = "") -> dict[str, str]:
-    return {"location": f"api/{found.url}{anchor}", "title": f"{found.name} ({found.kind})",
+    return {"location": f"api/{found.url}{anchor}", "title": f"{found.name} (C++ {found.kind})",
             "text": text.replace("`", "")}
 
 
@@ -24,9 +24,10 @@ def entries_of(page: Declaration) -> Iterator[dict[str, str]]:
         yield entry(page, "", "#top")
         overloads = {member.name: member for member in reversed(page.members)}
         yield from (entry(member, member.description) for member in overloads.values())
-    else:
+    elif page.kind != "header" or page.description:
         # Titles rank first, so an entry for each member would displace the pages of the manual.
-        members = [f"{member.name.rpartition('::')[2]}: {member.description}" for member in page.members]
+        members = [f"{member.name.rpartition('::')[2]}: {member.description}"
+                   for member in page.members]
         yield entry(page, " ".join([page.description, *members]))
 
 

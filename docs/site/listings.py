@@ -4,6 +4,7 @@ from pathlib import Path
 
 SUFFIX = ".listing"
 IMAGES = (".png", ".svg", ".jpg")
+LANGUAGES = {"CMakeLists.txt": "cmake", "Dockerfile": "docker"}  # others go by their suffix
 
 
 def page_for(file: str) -> str:
@@ -16,5 +17,5 @@ def is_listing(url: str) -> bool:
 
 
 def listing(name: str, source: Path) -> str:
-    language = {"CMakeLists.txt": "cmake", "Dockerfile": "docker"}.get(source.name, source.suffix[1:])
+    language = LANGUAGES.get(source.name, source.suffix[1:])
     return f"# {name}\n\n`````{language}\n{source.read_text()}`````\n"

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# MkDocs's settings. stage_manual.py appends the navigation, and writes the result to build/docs-work,
-# to which the paths are relative.
+# MkDocs's settings. stage_manual.py appends the navigation, and writes the result to
+# build/docs-work, to which the paths are relative.
 site_name: Coppice
 docs_dir: pages
 use_directory_urls: false

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-"""Derives the site's navigation from the pages that list the manual, its examples and its internals."""
+"""Derives the site's navigation from the first pages of the manual, examples and internals."""
 import re
 from dataclasses import dataclass, field
 
@@ -29,9 +29,14 @@ class Section:
 
     def as_setting(self) -> list[object]:
         """Returns the entries in the form of MkDocs's `nav`."""
-        return [{entry.title: entry.as_setting()} if isinstance(entry, Section)
-                else entry if entry.endswith(".md") else {entry.rpartition("/")[2]: page_for(entry)}
-                for entry in self.entries if not isinstance(entry, Section) or entry.pages()]
+        setting: list[object] = []
+        for entry in self.entries:
+            if isinstance(entry, str):
+                file_name = entry.rpartition("/")[2]
+                setting.append(entry if entry.endswith(".md") else {file_name: page_for(entry)})
+            elif entry.pages():
+                setting.append({entry.title: entry.as_setting()})
+        return setting
 
 
 def add_listed(top: Section, name: str, text: str, placed: set[str]) -> None:

@@ -16,7 +16,14 @@ def public_headers() -> dict[str, Path]:
     for name in HEADER.findall("\n".join(rows)):
         # A header at the top, such as coppice.hpp, has its source in one of the layers.
         layers = [""] if "/" in name else ["actors", "supervision", "runtime"]
-        sources |= {name: ROOT / layer / name for layer in layers if (ROOT / layer / name).is_file()}
+        candidates = [ROOT / layer / name for layer in layers]
+        sources |= {name: source for source in candidates if source.is_file()}
     if not sources:
         raise SystemExit("docs/compatibility.md has no table of public headers under 'Headers'")
     return sources
+
+
+def old_headers() -> set[str]:
+    """Returns the headers whose types need no description of their own."""
+    lines = (ROOT / "docs/site/old_headers.txt").read_text().splitlines()
+    return {line for line in lines if line and not line.startswith("#")}

@@ -9,7 +9,7 @@ import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
-from public_headers import ROOT, public_headers
+from public_headers import ROOT, old_headers, public_headers
 
 COMMENT = r"(?:^ *///.*\n)"
 
@@ -29,15 +29,14 @@ def expand_aliases(text: str, header: Path) -> str:
     """Replaces `using name = detail::type;` with the type's definition, under the public name.
 
     The reference omits `detail`, so the members would otherwise appear nowhere. The description is
-    that of the alias, which an editor shows too. A member alias without a description is left alone.
+    that of the alias, which an editor shows too. A member alias is replaced only by a type of the
+    same header.
     """
     def expand(alias: re.Match[str]) -> str:
         comment, indent, name, target = alias.groups()
-        if indent and not comment:
-            return alias[0]
         definition = re.compile(
             rf"^(?:struct|class|enum class) {target}\b[^;{{]*\{{(?:[^\n]*|.*?^)\}};$", re.M | re.S)
-        for source in with_included(header, set()):
+        for source in [text] if indent else with_included(header, set()):
             if found := definition.search(source):
                 return comment + textwrap.indent(re.sub(rf"\b{target}\b", name, found[0]), indent)
         return alias[0]
@@ -55,6 +54,17 @@ def mark_introduction(text: str) -> str:
     return f"{text[:opening.start()]}/// @file\n{opening[0]}\n{text[opening.end():]}"
 
 
+def describe_main_class(text: str, name: str) -> str:
+    """Repeats the file's comment on the class `name`, unless that has a comment of its own."""
+    opening = re.search(rf"^/// @file\n({COMMENT}+)", text, re.M)
+    main_class = re.search(
+        rf"({COMMENT}*)(?:^template <.*>\n)?"
+        rf"^(?:class|struct) (?:\[\[\w+\]\] )?{name} .*\{{$", text, re.M)
+    if not opening or not main_class or main_class[1]:
+        return text
+    return text[:main_class.start()] + opening[1] + text[main_class.start():]
+
+
 def format_comments(text: str) -> str:
     """Has indented examples highlighted as C++, and links each cited page of the manual."""
     def fence(example: re.Match[str]) -> str:
@@ -63,7 +73,8 @@ def format_comments(text: str) -> str:
         return f"{prefix}\n{prefix} @code\n{code}{prefix} @endcode\n"
 
     def link(line: re.Match[str]) -> str:
-        return re.sub(r"`?\b(docs/[\w/-]+)\.md(#[\w-]+)?`?", r'<a href="../\1.html\2">\1.md</a>', line[0])
+        return re.sub(r"`?\b(docs/[\w/-]+)\.md(#[\w-]+)?`?",
+                      r'<a href="../\1.html\2">\1.md</a>', line[0])
 
     text = re.sub(r"///<? (?!    ).*", link, text)
     return re.sub(r"^( *///)\n((?:\1     .*\n|\1\n(?=\1     ))+)", fence, text, flags=re.M)
@@ -71,9 +82,12 @@ def format_comments(text: str) -> str:
 
 def main(folder: Path) -> None:
     for name, source in public_headers().items():
+        text = mark_introduction(expand_aliases(source.read_text(), source))
+        if name in old_headers():
+            text = describe_main_class(text, source.stem)
         copy = folder / "coppice" / name
         copy.parent.mkdir(parents=True, exist_ok=True)
-        copy.write_text(format_comments(mark_introduction(expand_aliases(source.read_text(), source))))
+        copy.write_text(format_comments(text))
 
 
 if __name__ == "__main__":

@@ -18,13 +18,14 @@ from public_headers import ROOT
 
 def manual_files() -> list[str]:
     """Returns README.md, the pages in docs/, and all files that links lead to from there."""
-    files = ["README.md", *sorted(str(page.relative_to(ROOT)) for page in ROOT.glob("docs/**/[!.]*.md"))]
+    pages = [ROOT / "README.md", *sorted(ROOT.glob("docs/**/[!.]*.md"))]
+    files = [str(page.relative_to(ROOT)) for page in pages]
     for name in files:  # grows while it is read
         if not name.endswith(".md"):
             continue
         for target in linked_files(name, (ROOT / name).read_text()):
             if target.startswith(("../", "/")) or not (ROOT / target).is_file():
-                raise SystemExit(f"{name} links to {target}, which is not a file of the source tree")
+                raise SystemExit(f"{name} links to {target}, which is no file of the source tree")
             if target not in files:
                 files.append(target)
     return files
@@ -39,7 +40,8 @@ def main(work: Path) -> None:
     files = manual_files()
     pages = {name: (ROOT / name).read_text() for name in files if name.endswith(".md")}
     settings = (ROOT / "docs/site/mkdocs.yml").read_text()
-    (work / "mkdocs.yml").write_text(f"{settings}nav: {json.dumps(navigation(pages).as_setting())}\n")
+    nav = json.dumps(navigation(pages).as_setting())
+    (work / "mkdocs.yml").write_text(f"{settings}nav: {nav}\n")
 
     declarations = read_declarations(work / "xml")
     destination(INDEX).write_text(index_page(declarations))

@@ -3,9 +3,9 @@
 # The manual names each built-in metric in full, so that a search finds it, and monitoring.md names
 # no metric that does not exist. Usage: manual_test.sh SOURCE_DIR
 #
-# The names come from the string literals of the library, because a running node exports many metrics
-# only after their first use. A name that is assembled from a longer prefix, such as "coppice_queue_",
-# fails this test too.
+# The names come from the string literals of the library, because a running node exports many
+# metrics only after their first use. A name that is assembled from a prefix such as
+# "coppice_queue_" fails this test too.
 set -u
 export LC_ALL=C
 cd "${1:?usage: manual_test.sh SOURCE_DIR}" || exit 2
