@@ -40,3 +40,8 @@ foreach(scenario cross_origin nginx)
                        TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
                        SKIP_RETURN_CODE 77 ENVIRONMENT "${sanitizer_options}")
 endforeach()
+
+# Builds the manual's site, in build/docs of the source tree.
+add_test(NAME browser.site COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/site_test.py)
+set_tests_properties(browser.site PROPERTIES
+                     TIMEOUT 600 LABELS "servers;browser" SKIP_RETURN_CODE 77)
