@@ -12,7 +12,7 @@ set_tests_properties(build_browser_service PROPERTIES
                      RUN_SERIAL ON)
 
 add_test(NAME browser.dashboard
-         COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/dashboard_test.py
+         COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/dashboard_test.py
                  $<TARGET_FILE:coppice_command> $<TARGET_FILE:browser_service>)
 set_tests_properties(browser.dashboard PROPERTIES
                      TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
@@ -21,7 +21,7 @@ set_tests_properties(browser.dashboard PROPERTIES
 if(COPPICE_EXAMPLES)
   add_dependencies(browser_service fleet https_service)
   add_test(NAME browser.fleet
-           COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/fleet_test.py ${PROJECT_BINARY_DIR})
+           COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/fleet_test.py ${PROJECT_BINARY_DIR})
   set_tests_properties(browser.fleet PROPERTIES
                        TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
                        SKIP_RETURN_CODE 77 ENVIRONMENT "${sanitizer_options}")
@@ -34,7 +34,7 @@ add_dependencies(browser_service origins_service)
 
 foreach(scenario cross_origin nginx)
   add_test(NAME browser.${scenario}
-           COMMAND python3 -B -u ${CMAKE_CURRENT_SOURCE_DIR}/origins_test.py ${PROJECT_BINARY_DIR}
+           COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/origins_test.py ${PROJECT_BINARY_DIR}
                    ${scenario})
   set_tests_properties(browser.${scenario} PROPERTIES
                        TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
