@@ -94,7 +94,7 @@ set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp w
                             http/websocket.cpp
                             PROPERTIES UNITY_GROUP asio)
 # An object of their own, which the linker leaves out unless a program uses the HTTP client.
-set_source_files_properties(http/fetch.cpp http/redirect.cpp http/transfer.cpp
+set_source_files_properties(http/fetch.cpp http/fetch/redirect.cpp http/fetch/transfer.cpp
                             PROPERTIES UNITY_GROUP curl)
 file(GLOB route_sources CONFIGURE_DEPENDS http/routes/*.cpp)
 set_source_files_properties(${route_sources} PROPERTIES UNITY_GROUP routes)

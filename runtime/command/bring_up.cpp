@@ -5,7 +5,7 @@
 #include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/replicas/replicas.hpp>
-#include <coppice/runtime/command/store.hpp>
+#include <coppice/runtime/command/store/store.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 

@@ -17,7 +17,7 @@
 #include <coppice/runtime/command/replicas/replicas.hpp>
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/command/steer.hpp>
-#include <coppice/runtime/command/store_flags.hpp>
+#include <coppice/runtime/command/store/store_flags.hpp>
 #include <coppice/runtime/command/trees.hpp>
 #include <coppice/runtime/command/up_client.hpp>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
-#include <coppice/runtime/command/mode_text.hpp>
+#include <coppice/runtime/command/admin/mode_text.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/status.hpp>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
-#include <coppice/runtime/command/groups.hpp>
+#include <coppice/runtime/command/admin/groups.hpp>
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/command/admin/groups.hpp>
 #include <coppice/runtime/command/cluster.hpp>
-#include <coppice/runtime/command/groups.hpp>
 #include <coppice/runtime/command/status.hpp>
 
 #include <set>

@@ -2,7 +2,7 @@
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
-#include <coppice/runtime/command/store_check.hpp>
+#include <coppice/runtime/command/store/store_check.hpp>
 #include <coppice/runtime/command/up_client.hpp>
 
 #include <chrono>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/command/deploy/restart_plan.hpp>
 #include <coppice/runtime/command/pids.hpp>
-#include <coppice/runtime/command/restart_plan.hpp>
 #include <coppice/runtime/command/up_state.hpp>
 
 #include <optional>

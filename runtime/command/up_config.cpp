@@ -2,9 +2,9 @@
 #include <coppice/runtime/base/pinned_path_private.hpp>
 #include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/command/bring_up.hpp>
-#include <coppice/runtime/command/restart_plan.hpp>
+#include <coppice/runtime/command/deploy/restart_plan.hpp>
 #include <coppice/runtime/command/up_config.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 
 #include <fcntl.h>
 #include <unistd.h>

@@ -4,7 +4,7 @@
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/dashboard/static_files_private.hpp>
-#include <coppice/runtime/http/api_authorisation_private.hpp>
+#include <coppice/runtime/http/admin/api_authorisation_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/http/admin/api_authorisation_private.hpp>
 #include <coppice/runtime/http/admin/api_changes_private.hpp>
+#include <coppice/runtime/http/admin/api_inspection_private.hpp>
 #include <coppice/runtime/http/admin/api_reports_private.hpp>
+#include <coppice/runtime/http/admin/api_support_private.hpp>
+#include <coppice/runtime/http/admin/api_tails_private.hpp>
 #include <coppice/runtime/http/api.hpp>
-#include <coppice/runtime/http/api_authorisation_private.hpp>
-#include <coppice/runtime/http/api_inspection_private.hpp>
-#include <coppice/runtime/http/api_support_private.hpp>
-#include <coppice/runtime/http/api_tails_private.hpp>
 #include <coppice/runtime/http/followers_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 

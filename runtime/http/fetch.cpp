@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/fetch.hpp>
 
+#include <coppice/runtime/http/fetch/transfer_private.hpp>
 #include <coppice/runtime/http/http_spans_private.hpp>
-#include <coppice/runtime/http/transfer_private.hpp>
 
 #include <signal.h>
 

@@ -3,7 +3,7 @@
 
 #include <coppice/actors/detail/stalled_handler_private.hpp>
 #include <coppice/runtime/crash/fatal_signals_private.hpp>
-#include <coppice/runtime/node/node_log_private.hpp>
+#include <coppice/runtime/node/log/node_log_private.hpp>
 
 #include <chrono>
 #include <condition_variable>

@@ -3,9 +3,9 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/http/metrics.hpp>
+#include <coppice/runtime/node/log/node_log_private.hpp>
 #include <coppice/runtime/node/memory_reader_private.hpp>
 #include <coppice/runtime/node/memory_rules_private.hpp>
-#include <coppice/runtime/node/node_log_private.hpp>
 
 #include <atomic>
 #include <chrono>

@@ -7,7 +7,7 @@
 #include <coppice/runtime/crash/stack_trace_private.hpp>
 #include <coppice/runtime/dashboard/service_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
-#include <coppice/runtime/http/api_authorisation_private.hpp>
+#include <coppice/runtime/http/admin/api_authorisation_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/health_port_private.hpp>

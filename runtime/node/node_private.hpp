@@ -5,15 +5,15 @@
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/crash_monitor_private.hpp>
+#include <coppice/runtime/node/log/node_log_private.hpp>
 #include <coppice/runtime/node/memory_keeper_private.hpp>
 #include <coppice/runtime/node/memory_monitor_private.hpp>
 #include <coppice/runtime/node/mode_file_private.hpp>
 #include <coppice/runtime/node/node.hpp>
-#include <coppice/runtime/node/node_brokers_private.hpp>
-#include <coppice/runtime/node/node_catalog_private.hpp>
-#include <coppice/runtime/node/node_log_private.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
-#include <coppice/runtime/node/queue_audit_private.hpp>
+#include <coppice/runtime/node/storage/node_brokers_private.hpp>
+#include <coppice/runtime/node/storage/node_catalog_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
+#include <coppice/runtime/node/storage/queue_audit_private.hpp>
 #include <coppice/runtime/node/stuck_handlers_private.hpp>
 #include <coppice/runtime/trace/node_traces_private.hpp>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/groups.hpp>
+#include <coppice/runtime/command/admin/groups.hpp>
 
 #include <doctest/doctest.h>
 

@@ -3,7 +3,7 @@
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/replicas/replicas.hpp>
 #include <coppice/runtime/node/node.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 
 #include <doctest/doctest.h>
 

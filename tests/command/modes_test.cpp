@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/runtime/command/mode_text.hpp>
+#include <coppice/runtime/command/admin/mode_text.hpp>
 #include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/supervision/mode.hpp>

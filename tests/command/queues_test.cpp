@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/queues.hpp>
+#include <coppice/runtime/command/admin/queues.hpp>
 
 #include <doctest/doctest.h>
 

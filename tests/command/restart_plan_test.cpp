@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/restart_plan.hpp>
+#include <coppice/runtime/command/deploy/restart_plan.hpp>
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/rolling.hpp>
+#include <coppice/runtime/command/deploy/rolling.hpp>
 
 #include <doctest/doctest.h>
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What `coppice restart` checks about the store before it touches a node.
-#include <coppice/runtime/command/restart_plan.hpp>
-#include <coppice/runtime/command/store_check.hpp>
+#include <coppice/runtime/command/deploy/restart_plan.hpp>
+#include <coppice/runtime/command/store/store_check.hpp>
 #include <coppice/runtime/store/health_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // `coppice store`: the process, copies, and what is refused.
 #include <coppice/runtime/command/pulse_private.hpp>
-#include <coppice/runtime/command/store.hpp>
-#include <coppice/runtime/command/store_access_private.hpp>
+#include <coppice/runtime/command/store/store.hpp>
+#include <coppice/runtime/command/store/store_access_private.hpp>
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 

@@ -2,7 +2,7 @@
 // `coppice tail`, labels and the counts of actors and messages, on real nodes.
 #include <coppice/actors/label.hpp>
 #include <coppice/actors/log.hpp>
-#include <coppice/runtime/command/tail.hpp>
+#include <coppice/runtime/command/admin/tail.hpp>
 #include <coppice/runtime/wire/certificates.hpp>
 
 #include <doctest/doctest.h>

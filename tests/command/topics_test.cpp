@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // `coppice topic` and the queue audit on a store in memory. wallets/commands.md uses real nodes.
-#include <coppice/runtime/command/topics.hpp>
+#include <coppice/runtime/command/admin/topics.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
-#include <coppice/runtime/node/queue_survey_private.hpp>
+#include <coppice/runtime/node/storage/queue_survey_private.hpp>
 #include <coppice/runtime/queue/topic/topic_admin_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 

@@ -4,7 +4,7 @@
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/engines/etcd/layout_private.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 #include <coppice/runtime/store/shards/backup_private.hpp>
 #include <coppice/runtime/store/shards/creation_private.hpp>
 #include <coppice/runtime/store/shards/engine_servers_private.hpp>

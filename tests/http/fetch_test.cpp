@@ -3,7 +3,7 @@
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/http/fetch.hpp>
-#include <coppice/runtime/http/redirect_private.hpp>
+#include <coppice/runtime/http/fetch/redirect_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>

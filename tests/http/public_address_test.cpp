@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/public_address_private.hpp>
+#include <coppice/runtime/http/fetch/public_address_private.hpp>
 
 #include <doctest/doctest.h>
 

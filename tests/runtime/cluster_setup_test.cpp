@@ -2,7 +2,7 @@
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 
 #include <coppice/runtime/config/keys.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 
 #include <doctest/doctest.h>
 

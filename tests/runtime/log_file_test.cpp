@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "scratch.hpp"
 
-#include <coppice/runtime/node/log_file_private.hpp>
+#include <coppice/runtime/node/log/log_file_private.hpp>
 
 #include <sys/resource.h>
 

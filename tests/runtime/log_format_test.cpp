@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/node/log_format_private.hpp>
+#include <coppice/runtime/node/log/log_format_private.hpp>
 
 #include <doctest/doctest.h>
 

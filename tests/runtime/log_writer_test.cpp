@@ -2,7 +2,7 @@
 #include "process.hpp"
 #include "scratch.hpp"
 
-#include <coppice/runtime/node/log_writer_private.hpp>
+#include <coppice/runtime/node/log/log_writer_private.hpp>
 
 #include <pthread.h>
 #include <unistd.h>

@@ -2,7 +2,7 @@
 // What a node takes from the cluster file when no `program` has read it.
 #include <coppice/runtime/config/config.hpp>
 #include <coppice/runtime/node/node_settings_private.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 
 #include <doctest/doctest.h>
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // One actor in the whole cluster: here alone, and as several nodes see it.
-#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 #include <coppice/runtime/single/lease_format_private.hpp>
 #include <coppice/runtime/single/singleton.hpp>
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/admin/admin_flags.hpp>
 
+#include <coppice/runtime/command/admin/groups.hpp>
+#include <coppice/runtime/command/admin/modes.hpp>
 #include <coppice/runtime/command/command_parser.hpp>
-#include <coppice/runtime/command/groups.hpp>
-#include <coppice/runtime/command/modes.hpp>
 #include <coppice/runtime/command/steer.hpp>
 
 #include <memory>

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/admin/admin_flags.hpp>
 
+#include <coppice/runtime/command/admin/health.hpp>
 #include <coppice/runtime/command/command_parser.hpp>
-#include <coppice/runtime/command/health.hpp>
 #include <coppice/runtime/command/steer.hpp>
 
 #include <cstdint>

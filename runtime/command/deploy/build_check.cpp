@@ -2,7 +2,7 @@
 #include <coppice/runtime/command/deploy/build_check_private.hpp>
 
 #include <coppice/runtime/command/up_config.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 
 #include <algorithm>
 #include <filesystem>

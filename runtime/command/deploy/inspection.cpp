@@ -4,9 +4,9 @@
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/command/shell_command.hpp>
-#include <coppice/runtime/command/store_access_private.hpp>
+#include <coppice/runtime/command/store/store_access_private.hpp>
 #include <coppice/runtime/command/up_config.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
 

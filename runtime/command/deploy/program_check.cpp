@@ -3,7 +3,7 @@
 
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/command/deploy/build_check_private.hpp>
-#include <coppice/runtime/command/store_check.hpp>
+#include <coppice/runtime/command/store/store_check.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 
 #include <algorithm>

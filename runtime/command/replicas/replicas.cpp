@@ -5,8 +5,8 @@
 #include <coppice/runtime/command/replicas/child_program_private.hpp>
 #include <coppice/runtime/command/replicas/join_rules_private.hpp>
 #include <coppice/runtime/command/replicas/store_member_private.hpp>
-#include <coppice/runtime/command/store_access_private.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/command/store/store_access_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 #include <coppice/runtime/store/member_directory_private.hpp>
 #include <coppice/runtime/store/membership_private.hpp>
 #include <coppice/runtime/store/shards/shard_servers_private.hpp>

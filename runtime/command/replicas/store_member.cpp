@@ -8,7 +8,7 @@
 #include <coppice/runtime/command/replicas/member_ports_private.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 #include <coppice/runtime/config/formats.hpp>
-#include <coppice/runtime/node/node_store_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 #include <coppice/runtime/store/member_directory_private.hpp>
 #include <coppice/runtime/store/membership_private.hpp>
 #include <coppice/runtime/wire/files_private.hpp>

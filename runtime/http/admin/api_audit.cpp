@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/admin/api_audit_private.hpp>
 
-#include <coppice/runtime/http/api_authorisation_private.hpp>
+#include <coppice/runtime/http/admin/api_authorisation_private.hpp>
 
 namespace coppice::http {
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/http/admin/api_support_private.hpp>
 #include <coppice/runtime/http/api.hpp>
-#include <coppice/runtime/http/api_support_private.hpp>
 
 #include <map>
 #include <optional>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/admin/api_reports_private.hpp>
 
-#include <coppice/runtime/http/api_support_private.hpp>
+#include <coppice/runtime/http/admin/api_support_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <utility>
