@@ -5,7 +5,7 @@
 #include <coppice/runtime/command/certificates.hpp>
 #include <coppice/runtime/command/chaos/chaos_flags.hpp>
 #include <coppice/runtime/command/command_line.hpp>
-#include <coppice/runtime/command/command_parser.hpp>
+#include <coppice/runtime/command/command_parser_private.hpp>
 #include <coppice/runtime/command/deploy/restart_flags.hpp>
 #include <coppice/runtime/command/escaping_stream.hpp>
 #include <coppice/runtime/command/help/bash_completion.hpp>

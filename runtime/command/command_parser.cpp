@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/command/command_parser.hpp>
+#include <coppice/runtime/command/command_parser_private.hpp>
 
 #include <coppice/runtime/command/up_client.hpp>
 

@@ -3,7 +3,7 @@
 
 #include <coppice/runtime/command/admin/groups.hpp>
 #include <coppice/runtime/command/admin/modes.hpp>
-#include <coppice/runtime/command/command_parser.hpp>
+#include <coppice/runtime/command/command_parser_private.hpp>
 #include <coppice/runtime/command/steer.hpp>
 
 #include <memory>

@@ -2,7 +2,7 @@
 #include <coppice/runtime/command/admin/admin_flags.hpp>
 
 #include <coppice/runtime/command/admin/health.hpp>
-#include <coppice/runtime/command/command_parser.hpp>
+#include <coppice/runtime/command/command_parser_private.hpp>
 #include <coppice/runtime/command/steer.hpp>
 
 #include <cstdint>

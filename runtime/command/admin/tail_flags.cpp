@@ -2,7 +2,7 @@
 #include <coppice/runtime/command/admin/admin_flags.hpp>
 
 #include <coppice/runtime/command/admin/tail.hpp>
-#include <coppice/runtime/command/command_parser.hpp>
+#include <coppice/runtime/command/command_parser_private.hpp>
 
 #include <memory>
 

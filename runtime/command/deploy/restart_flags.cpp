@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/deploy/restart_flags.hpp>
 
-#include <coppice/runtime/command/command_parser.hpp>
+#include <coppice/runtime/command/command_parser_private.hpp>
 #include <coppice/runtime/command/flag_values.hpp>
 #include <coppice/runtime/command/steer.hpp>
 
