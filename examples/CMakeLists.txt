@@ -61,7 +61,13 @@ set_target_properties(orders PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/orders)
 coppice_instrument(orders)
 
-# first: the program of the README.
+# shop: the program of the README.
+add_executable(shop shop/shop.cpp)
+target_link_libraries(shop PRIVATE coppice_runtime)
+set_target_properties(shop PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/shop)
+coppice_instrument(shop)
+
+# first: the first program of docs/start.md.
 add_executable(first first/first.cpp)
 target_link_libraries(first PRIVATE coppice_runtime_core)
 set_target_properties(first PROPERTIES
@@ -154,7 +160,7 @@ coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime)
 foreach(program auction auction_test bank booking booking_test catalog crashing_service decoder
                 devices devices_test filling_service first gateway pubsub
                 fleet fleet_1 fleet_test hits hooks hooks_world https_service lockers orders sensor
-                settings_service starter stock supervision tickets workers_service)
+                settings_service shop starter stock supervision tickets workers_service)
   if(TARGET ${program})
     coppice_use_headers(services ${program})
   endif()

@@ -45,7 +45,7 @@ add_test(NAME install.headers
 add_test(NAME install.readme
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/readme.sh ${CMAKE_CXX_COMPILER} "${flags}"
                  ${prefix}/${CMAKE_INSTALL_LIBDIR}/pkgconfig ${PROJECT_SOURCE_DIR}/README.md
-                 ${CMAKE_CURRENT_BINARY_DIR}/readme)
+                 ${CMAKE_CURRENT_BINARY_DIR}/readme ${prefix}/${CMAKE_INSTALL_BINDIR}/coppice)
 
 # These choose the sanitizers themselves, so they need a library without any.
 if(NOT COPPICE_SANITIZE)
@@ -137,4 +137,4 @@ set_tests_properties(install.prefix install.part_of_a_project ${tests} PROPERTIE
                      TIMEOUT 300 LABELS install)
 # Waits for a reading each second; long enough for machines that have much else to do.
 set_tests_properties(install.start PROPERTIES TIMEOUT 600 LABELS install)
-cluster_tests(install.start)
+cluster_tests(install.start install.readme)
