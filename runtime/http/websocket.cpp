@@ -146,11 +146,8 @@ class beast_session final : public websocket_session {
   }
 
   void ping() {
-    socket_.async_ping({}, [this](failure) {
-      // In this order, an acknowledgement between the two calls cannot make the sum too small.
-      const std::uint64_t unacknowledged = client_.plain().unacknowledged_bytes();
-      state_.on_ping_written(unacknowledged + client_.plain().acknowledged_bytes());
-    });
+    socket_.async_ping(
+        {}, [this](failure) { state_.on_ping_written(client_.plain().written_bytes()); });
   }
 
   void close() {

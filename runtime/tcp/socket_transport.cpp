@@ -84,6 +84,7 @@ transport::status socket_transport::write(std::string_view& bytes) {
   const ssize_t count = ::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
   if (count < 0) return status_after_error(direction::output, changes);
   bytes.remove_prefix(static_cast<std::size_t>(count));
+  written_bytes_ += static_cast<std::uint64_t>(count);
   return status::open;
 }
 

@@ -50,6 +50,8 @@ class socket_transport final : public transport {
   std::uint64_t unacknowledged_bytes() const noexcept;
   /// All bytes that it has acknowledged so far. 0 if unknown.
   std::uint64_t acknowledged_bytes() const noexcept;
+  /// All that the kernel has taken, whether acknowledged or not.
+  std::uint64_t written_bytes() const noexcept { return written_bytes_; }
 
  private:
   /// Shortens `into` to what has arrived.
@@ -61,6 +63,7 @@ class socket_transport final : public transport {
   const std::size_t read_bytes_;
   std::optional<detail::io_source> source_;
   int error_ = 0;
+  std::uint64_t written_bytes_ = 0;
   bool is_tcp_ = true;
 };
 
