@@ -24,7 +24,9 @@ class Shop(Fixture):
         super().__init__()
         first = consecutive_ports(9)
         self.ports = {7100: first, 8100: first + 3, 8080: first + 6}
-        (self.folder / "cluster.toml").write_text(self.with_ports(EXAMPLE.read_text()))
+        # With the short timeouts of that profile, a busy machine could move a key to another node.
+        settings = EXAMPLE.read_text().replace('profile = "loopback"\n', "")
+        (self.folder / "cluster.toml").write_text(self.with_ports(settings))
         (self.folder / "bin").mkdir()
         (self.folder / "bin/coppice").symlink_to(coppice)
         (self.folder / "bin/shop").symlink_to(program)
@@ -44,14 +46,24 @@ class Shop(Fixture):
         require(run.returncode == 0, f"{command}: exit code {run.returncode}\n{run.stderr}")
         return run.stdout
 
+    def check_group(self) -> None:
+        self.shell("coppice status")
+        groups = self.shell("coppice groups")
+        require(len(re.findall(r"node-\d, node-\d$", groups, re.MULTILINE)) == 3, groups)
+
     def shut_down(self) -> None:
         self.up.stop()
 
 
+def comparable(line: str) -> str:
+    """How many messages an actor has handled by now may differ."""
+    return re.sub(r"\b(waiting|handled) \d+", r"\1 N", " ".join(line.split()))
+
+
 def check_output(command: str, expected: list[str], output: str) -> None:
-    lines = (" ".join(line.split()) for line in output.splitlines())
+    lines = map(comparable, output.splitlines())
     for line in expected:
-        start = " ".join(line.removesuffix("...").split())
+        start = comparable(line.removesuffix("..."))
         require(any(printed.startswith(start) for printed in lines),
                 f"{command} does not print {line!r}:\n{output}")
 
@@ -61,9 +73,14 @@ def commands_print_what_is_shown(coppice: Path, program: Path, transcript: Path)
     require(up.startswith("coppice up") and len(steps) > 2, "the README's commands were not found")
     with Shop(coppice, program) as shop:
         shop.up.start("coppice", "up")
-        eventually(lambda: shop.shell("coppice status"))
+        eventually(shop.check_group)
         for command, *expected in steps:
-            check_output(command, expected, shop.shell(command))
+            def run() -> None:
+                check_output(command, expected, shop.shell(command))
+            if command.startswith("coppice tree"):  # which only observes
+                eventually(run)
+            else:
+                run()
 
 
 if __name__ == "__main__":
