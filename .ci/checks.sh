@@ -238,10 +238,7 @@ run_parts() {  # run_parts PART...
   for part; do
     if [[ $part =~ ^(release:)?seeds$ ]]; then seeds+=("$part"); else others+=("$part"); fi
   done
-  if [ ${#seeds[@]} -gt 0 ] && ! build_simulator; then
-    for part in "${seeds[@]}"; do recorded "$part" need false; done
-    seeds=()
-  fi
+  [ ${#seeds[@]} -eq 0 ] || build_simulator
   if [ ${#seeds[@]} -eq 0 ] || [ ${#others[@]} -eq 0 ]; then
     record_parts "${seeds[@]}" "${others[@]}"
     return

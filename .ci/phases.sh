@@ -125,11 +125,8 @@ record_ci_phase() { recorded "ci:$1" phase "$1" run_ci_phase "$1"; }
 run_ci_phases() {  # run_ci_phases PHASE...
   local name
   for name; do
-    if [ "$name" != seeds ] || build_simulator; then
-      record_ci_phase "$name"
-    else
-      recorded ci:seeds need false
-    fi
+    [ "$name" != seeds ] || build_simulator
+    record_ci_phase "$name"
   done
 }
 background_phases() {

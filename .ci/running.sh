@@ -115,6 +115,8 @@ collect() {
 }
 # For `start`: the command gets only the processor time that nothing else wants.
 when_idle() {
+  # shellcheck disable=SC2034 # how long the command may have to wait, for its timeouts
+  idle_wait_seconds=3600
   chrt --idle --pid 0 $BASHPID 2>/dev/null || renice -n 19 -p $BASHPID >/dev/null
   "$@"
 }

@@ -10,9 +10,10 @@ ci_seeds=150 all_seeds=500
 play_cases() {  # play_cases NAME FILTER COUNT FIRST
   local log=build/$seeds_preset/$1.$4.log begin=$SECONDS code cases="seeds $4 to $(($4 + $3 - 1))"
   [ "$3" -gt 0 ] || cases="cases without seeds"
-  # The limits only end a simulation that hangs. One that runs `when_idle` may wait for a long time.
+  # The limits only end a simulation that hangs.
+  local limit=$((1200 + 5 * $3))
   env -u COPPICE_SEED COPPICE_SEEDS="$3" COPPICE_FIRST_SEED="$4" \
-    timeout --foreground $((14400 + 5 * $3)) prlimit --cpu=$((1200 + 5 * $3)) \
+    timeout --foreground $((limit + ${idle_wait_seconds:-0})) prlimit --cpu=$limit \
     cmake/fast_allocator.sh "build/$seeds_preset/tests/simulator" --source-file="*/$1.cpp" "$2" \
     >"$log" 2>&1
   code=$?
@@ -26,12 +27,13 @@ has_unseeded_cases() {  # has_unseeded_cases NAME
   ! "build/$seeds_preset/tests/simulator" --source-file="*/$1.cpp" --test-suite-exclude=seeded \
     --count | grep -q 'filters: 0$'
 }
-build_simulator() { need build "$seeds_preset" simulator; }
+has_simulator=false  # an earlier build may have left an outdated one
+build_simulator() { need build "$seeds_preset" simulator && has_simulator=true; }
 # Each core plays an equal share of each simulation's seeds. The other cases of its file run once.
 play_seeds() {  # play_seeds COUNT FIRST
   local share=$((($1 - 1) / $(nproc) + 1)) end=$(($2 + $1)) names name from jobs job
   names=$(simulations)
-  need test -n "$names" || return
+  need "$has_simulator" && need test -n "$names" || return
   echo "Playing $1 seeds from $2; to repeat: ./dev simulate $1 $2"
   for name in $names; do
     jobs=()

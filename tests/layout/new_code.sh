@@ -4,8 +4,8 @@
 # Renamed files and blocks that were moved unchanged do not count as changed, nor do lines that no
 # enabled check reports on: comments, blank lines and includes of our headers. The static analyzer is
 # left to `./dev check tidy`. BUILD is a directory configured with the preset `lint`.
-# new_code.sh --list: prints the C++ files that were added or changed. A move, a comment and the
-# folder of an included header are no change.
+# new_code.sh --list: prints the C++ files that were added or changed. A comment is no change, nor
+# is a move of the file or of a header that it includes.
 #
 # The base of the comparison is the commit COPPICE_LINT_BASE. By default it precedes all commits of
 # the four hours before the latest change, so the result does not depend on when CI runs.
@@ -42,20 +42,22 @@ changed_lines() {
     /^\+/ { if (added) print file, line; ++line }'
 }
 
-# Reads a source, and prints the names of the headers that it includes, and then its other tokens.
+# Reads a source, and prints it without comments. Each run of includes is sorted.
 essence() {
-  local text include='^\s*#\s*include\b'
-  text=$("${CXX:-g++}" -w -x c++ -std=c++20 -fpreprocessed -dD -E -P - 2>&1)
-  grep "$include" <<<"$text" | sed 's,[<"].*/,<,' | sort
-  grep -v "$include" <<<"$text" | tr -s '[:space:]' ' '
+  g++ -w -x c++ -std=c++20 -fpreprocessed -dD -E -P - 2>/dev/null | awk '
+    /^ *# *include/ { print | "sort"; is_sorting = 1; next }
+    NF { if (is_sorting) close("sort"); is_sorting = 0; $1 = $1; print; fflush() }'
 }
 changed_files() {
-  local how old new
-  git diff --name-status --find-renames --diff-filter=d "$base" -- "${code[@]}" |
-    while IFS=$'\t' read -r how old new; do
-      new=${new:-$old}
-      [[ $how != A && $(git show "$base:$old" | essence) == "$(essence <"$new")" ]] || echo "$new"
-    done
+  local changes moves how old new before now
+  changes=$(git diff --name-status --find-renames --diff-filter=d "$base" -- "${code[@]}") || return
+  moves=$(awk -F '\t' 'NF == 3 { print "/^ *# *include/s,/" $2 ">,/" $3 ">," }' <<<"$changes")
+  while IFS=$'\t' read -r how old new; do
+    new=${new:-$old}
+    # A source that g++ cannot read counts as changed.
+    [ "$how" != A ] && before=$(git show "$base:$old" | sed "$moves" | essence) &&
+      now=$(essence <"$new") && [ "$before" = "$now" ] || echo "$new"
+  done < <(grep . <<<"$changes")
 }
 
 base=${COPPICE_LINT_BASE:-$(default_base)}

@@ -187,17 +187,23 @@ listed() {  # listed FILES WHAT: the sources that are compiled by themselves
   printf '%s: expected "%s" in the list\n%s\n' "$2" "$1" "$output"
   failed=1
 }
-printf '#include <x/a.hpp>\n#include <x/b.hpp>\n// One.\nconst char* text = "// one";\n' >a.cpp
+mkdir -p lib && echo 'int in_header();' >lib/a.hpp
+printf '#include <x/lib/a.hpp>\n#include <x/lib/b.hpp>\n// One.\nconst char* text = "// one";\n' >a.cpp
 seq -f 'int function_%g();' 9 >>a.cpp
 commit 2001-05-01T00:00:00Z
 mv a.cpp moved.cpp
 listed '' "a source is moved"
 sed -i 's,// One.,/// Two.\n/// Three.,' a.cpp
 listed '' "a comment changes"
-sed -i '1d; s,x/b.hpp>,&\n#include <x/y/a.hpp>,' a.cpp
+other_folder='1d; s,b.hpp>,&\n#include <x/lib/z/a.hpp>,'
+mkdir lib/z && mv lib/a.hpp lib/z && sed -i "$other_folder" a.cpp
 listed '' "an included header moves"
+sed -i "$other_folder" a.cpp
+listed a.cpp "another header of the same name is included"
+sed -i '1d; $a #include <x/lib/a.hpp>' a.cpp
+listed a.cpp "an include moves behind the code"
 sed -i 1d a.cpp
-listed a.cpp "an include is removed"
+CXX=false listed a.cpp "an include is removed"
 sed -i '1i #include <x/c.hpp>' a.cpp
 listed a.cpp "an include is added"
 sed 's,// one,// two,' a.cpp >moved.cpp && rm a.cpp
