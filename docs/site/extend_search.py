@@ -1,15 +1,19 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Adds Doxygen's pages to the index of the site's search, and removes the listings of source files.
+It also makes the flags of the commands searchable.
 
 Usage: extend_search.py XML_DIRECTORY SEARCH_INDEX
 """
 import json
+import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 from declarations import Declaration, read_declarations
 from listings import is_listing
+
+FLAG_PAGES = ("docs/commands.html#", "docs/concepts/settings.html#built-in-flags")
 
 
 def entry(found: Declaration, text: str, anchor: str = "") -> dict[str, str]:
@@ -31,9 +35,18 @@ def entries_of(page: Declaration) -> Iterator[dict[str, str]]:
         yield entry(page, " ".join([page.description, *members]))
 
 
+def flag_words(text: str) -> str:
+    """`--at-once` becomes `flag_at_once`, as it does in the queries of theme/search.js."""
+    flags = sorted(set(re.findall(r"(?<![\w-])--([a-z][\w-]*)", text)))
+    return "".join(f" flag_{flag.replace('-', '_')}" for flag in flags)
+
+
 def main(xml: Path, file: Path) -> None:
     index = json.loads(file.read_text())
     index["docs"] = [found for found in index["docs"] if not is_listing(found["location"])]
+    for found in index["docs"]:
+        if found["location"].startswith(FLAG_PAGES):
+            found["text"] += flag_words(found["text"])
     index["docs"] += [found for page in read_declarations(xml) for found in entries_of(page)]
     file.write_text(json.dumps(index))
 

@@ -63,6 +63,15 @@ def search_finds_a_metric(page: Browser, site: str) -> None:
     check_requests(page, site)
 
 
+def search_ranks_the_command_of_a_flag_first(page: Browser, site: str) -> None:
+    for flag, command in ("--at-once", "chaos"), ("--watch", "restart"), ("--recovery", "chaos"):
+        page.open(site)
+        page.click(".md-search__input")
+        page.press(flag)
+        page.see(f".md-search-result__item:first-child {RESULT}[href*='commands.html']",
+                 f"coppice {command}")
+
+
 def reference_leads_to_durable_and_back(page: Browser, site: str) -> None:
     page.open(f"{site}docs/reference.html")
     page.see("h3 a", "runtime/durable/durable.hpp")
@@ -95,7 +104,8 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # unwinding ends the child processes
     with tempfile.TemporaryDirectory(prefix="coppice-test-", ignore_cleanup_errors=True) as folder:
         with served_site(Path(folder)) as site, Browser(Path(folder)) as page:
-            for scenario in (search_finds_a_metric, reference_leads_to_durable_and_back,
+            for scenario in (search_finds_a_metric, search_ranks_the_command_of_a_flag_first,
+                             reference_leads_to_durable_and_back,
                              search_from_an_api_page_finds_a_qualified_name):
                 scenario(page, site)
                 print(f"PASSED {scenario.__name__}")

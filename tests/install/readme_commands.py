@@ -3,7 +3,7 @@
 
 In the file COMMANDS, a line that begins with "$ " is a command, and the lines below it begin the
 lines of its output, in their order. A final "..." stands for the rest of a line, and runs of spaces
-count as one. The first command is `coppice up`, which keeps running.
+count as one. The commands run beside `coppice up`.
 """
 import os
 import re
@@ -69,8 +69,8 @@ def check_output(command: str, expected: list[str], output: str) -> None:
 
 
 def commands_print_what_is_shown(coppice: Path, program: Path, transcript: Path) -> None:
-    (up, *_), *steps = (part.splitlines() for part in f"\n{transcript.read_text()}".split("\n$ ")[1:])
-    require(up.startswith("coppice up") and len(steps) > 2, "the README's commands were not found")
+    steps = [part.splitlines() for part in f"\n{transcript.read_text()}".split("\n$ ")[1:]]
+    require(len(steps) > 2, "the README's commands were not found")
     with Shop(coppice, program) as shop:
         shop.up.start("coppice", "up")
         eventually(shop.check_group)

@@ -13,10 +13,12 @@ constexpr std::string_view markdown_opening = R"(# Commands
 
 <!-- Made by `coppice help --markdown` from the definitions of the commands. -->
 
-The command `coppice` runs and manages clusters. `coppice COMMAND --help` and `man coppice` describe the same options.
+The command `coppice` runs and manages clusters. `coppice COMMAND --help` and `man coppice` describe the same options. A
+node's own program has [other flags](concepts/settings.md#built-in-flags). An argument with `...` takes several values.
 
 The cluster file defaults to `$COPPICE_CONFIG`, or else to `cluster.toml` in the current directory. Unless a command says
-otherwise, it exits with 0 on success, with 1 if it has failed, and with 2 if the command line or the cluster file is invalid.
+otherwise, it exits with 0 on success and with 1 if it has failed. It exits with 2 if the command line or the cluster file is
+invalid, and some commands also do if they refuse to begin.
 
 )";
 
@@ -37,13 +39,17 @@ std::string markdown(std::string_view text) {
 std::string flags_of(const parameter& option) {
   std::string label;
   for (const std::string& flag : option.flags) label += (label.empty() ? "" : ", ") + flag;
-  return option.type.empty() ? label : label + ' ' + option.type;
+  return option.type.empty() ? label : label + ' ' + option.type + (option.repeated ? "..." : "");
+}
+
+std::string placeholder_of(const parameter& argument) {
+  return '<' + argument.name + '>' + (argument.repeated ? "..." : "");
 }
 
 std::string usage_of(const command_description& command) {
   std::string line = command.path;
   for (const parameter& argument : command.arguments) {
-    const std::string word = argument.name + (argument.repeated ? "..." : "");
+    const std::string word = placeholder_of(argument);
     line += argument.required ? ' ' + word : " [" + word + ']';
   }
   for (const parameter& option : command.options)
@@ -56,22 +62,17 @@ std::string table_row(const std::string& label, const parameter& of) {
   return "| `" + label + "` | " + markdown(full_text(of)) + " |\n";
 }
 
-/// Lines that are laid out in columns keep their layout.
-std::string notes_of(const command_description& command) {
-  if (command.notes.empty()) return {};
-  if (command.notes.find("  ") == std::string::npos) return '\n' + markdown(command.notes) + '\n';
-  return "\n```\n" + command.notes + "\n```\n";
-}
-
 std::string markdown_section(const command_description& command) {
   const bool is_top = std::ranges::count(command.path, ' ') == 1;
   std::string rows;
-  for (const parameter& argument : command.arguments) rows += table_row(argument.name, argument);
+  for (const parameter& argument : command.arguments)
+    rows += table_row(placeholder_of(argument), argument);
   for (const parameter& option : command.options)
     if (option.flags.back() != "--help") rows += table_row(flags_of(option), option);
+  const std::string notes = command.notes.empty() ? "" : "\n```\n" + command.notes + "\n```\n";
   return (is_top ? "\n## " : "\n### ") + command.path + "\n\n" + markdown(command.summary) +
          "\n\n```\n" + usage_of(command) + "\n```\n" +
-         (rows.empty() ? "" : "\n| Argument | Meaning |\n|---|---|\n" + rows) + notes_of(command);
+         (rows.empty() ? "" : "\n| Argument | Meaning |\n|---|---|\n" + rows) + notes;
 }
 
 }  // namespace
