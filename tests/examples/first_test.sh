@@ -3,7 +3,7 @@
 # examples/first prints what docs/start.md shows. Usage: first_test.sh BUILD_DIRECTORY
 set -euo pipefail
 program=${1:?usage: first_test.sh BUILD_DIRECTORY}/examples/first/first
-shown=$(awk '/^<!-- output of examples\/first -->$/ { here = 1; next }
+shown=$(awk '/^<!-- checked: examples.first_test -->$/ { here = 1; next }
   here && /^```/ { if (inside++) exit; next } inside' "$(dirname "$0")/../../docs/start.md")
 # How much was handled at that moment may differ.
 mask() { sed -E 's/\b(waiting|handled) [0-9]+/\1 N/g'; }

@@ -15,6 +15,7 @@
 #                                         order but the last one, which comes after the others
 #   <!-- checked: installed -->           PREFIX replaces it; install.dev_command tests the command
 #   <!-- checked: dry run -->             run, but the build on its last line compiles nothing
+#   <!-- checked: examples.first_test --> that test compares it
 #   <!-- from FILE -->                    layout.snippets compares it
 #   ```diff                               applied
 # Times, ids, counts of handled messages and the width of columns may differ; `...` is anything.
@@ -173,7 +174,7 @@ block() {  # block LANGUAGE MARK TEXT
     diff:)
       patch -p0 <<<"$text" >"$out" 2>&1 || fail "this does not apply:" "$text" "$out"
       ;;
-    *:from\ *) ;;
+    *:from\ * | ':checked: examples.first_test') ;;
     *) fail "nobody checks this block:" "$text" ;;
   esac
   echo "ok      ${1:-output}: ${text%%$'\n'*}"
