@@ -154,10 +154,10 @@ threaded_under_tsan() {
     LD_PRELOAD=libfour_processors.so suite tsan --label-regex '^threads$' --tests-regex "$sockets"
 }
 
-# Without CAF_ROOT the script skips. With it, the default build must still find the default CAF.
+# Without another CAF the script skips.
 other_caf() {
-  [ -z "${CAF_ROOT:-}" ] || CAF_ROOT='' need build test coppice_command auction || return
-  step tests/systems/caf.sh build/test
+  [ -z "$other_caf_root" ] || need build test coppice_command auction || return
+  CAF_ROOT=$other_caf_root step tests/systems/caf.sh build/test
 }
 
 run_part() {
@@ -234,7 +234,9 @@ record_parts() {  # record_parts PART...
 }
 # Seeds only compute, so they use the cores while the other parts wait.
 run_parts() {  # run_parts PART...
-  local part seeds=() others=()
+  local part seeds=() others=() other_caf_root=${CAF_ROOT:-}
+  # Beside the part `caf`, all others build with the default CAF.
+  [[ " $* " != *' caf '* ]] || unset CAF_ROOT
   for part; do
     if [[ $part =~ ^(release:)?seeds$ ]]; then seeds+=("$part"); else others+=("$part"); fi
   done
