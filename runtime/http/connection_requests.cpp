@@ -234,7 +234,7 @@ void connection::handle_request() {
 
 void connection::hand_over_for_later(request&& asked) {
   at_work(true);
-  if (home_.ending) {
+  if (home_.refuses_requests) {
     const auto traits = detail::request_traits::of(asked);
     if (!traits.is_event_source) return refuse(503, "the service is stopping", {});
     return respond(origin_policy{}.finish_refusal(traits, {.status = 503}, false), false);

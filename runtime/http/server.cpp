@@ -261,10 +261,18 @@ std::string server::address() const { return impl_->bound; }
 void server::refuse_more() {
   implementation& me = *impl_;
   me.ending = true;
+  // A listener's workers keep reading until its network thread has closed the connections. Those
+  // requests are answered, because a load balancer retries after a closed connection, but not
+  // after a 503.
+  const bool keeps_serving = me.is_running && !me.owns_network;
+  if (keeps_serving) ++me.at_work;
+  else me.refuses_requests = true;
   if (!me.is_running) return;
-  asio::post(me.network->io(), [&me] {
+  asio::post(me.network->io(), [&me, keeps_serving] {
     me.acceptor->close();
     for (const auto& client : me.open.all()) client->refuse_more();
+    me.refuses_requests = true;
+    if (keeps_serving) --me.at_work;
   });
 }
 
@@ -279,6 +287,7 @@ void server::stop() {
   // First, so that the answer to the caller that has stopped this node is sent before all is
   // closed.
   me.ending = true;
+  me.refuses_requests = true;
   if (me.handle) me.handling->join();
   me.network->call([&me] { me.close_all(); });
   if (!me.handle && me.handling) me.handling->join();

@@ -100,6 +100,9 @@ struct server::implementation {
   std::atomic<std::size_t> admitted{0};  ///< those of `open` that are not surplus
   counts_now counted;
   std::atomic<bool> ending{false};  ///< queued requests are rejected
+  /// So are new requests that would be answered later. A listener sets it once it has closed its
+  /// idle connections.
+  std::atomic<bool> refuses_requests{false};
   std::atomic<int> at_work{0};  ///< connections with a request that is answered later
   std::atomic<std::size_t> queued_follow_ups{0};
   std::mutex handling_mutex;  ///< for starting that thread

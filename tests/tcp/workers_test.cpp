@@ -10,6 +10,8 @@
 #include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/tcp/listener.hpp>
+#include <coppice/runtime/tcp/network_thread_private.hpp>
+#include <coppice/runtime/tcp/socket_registry_private.hpp>
 #include <coppice/runtime/wire/certificates.hpp>
 #include <coppice/runtime/wire/openssl_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -324,6 +326,22 @@ TEST_CASE("a listener's afterwards calls never overlap, and one that blocks hold
   CHECK(serves(second, "/next"));
   CHECK(service.test.followed_up == 2);
   CHECK_FALSE(service.test.has_overlapped);
+}
+
+TEST_CASE(
+    "a stopping listener answers the requests that arrive before it closes their connections") {
+  two_listeners service{2};
+  peer browser{service.http_address};
+  REQUIRE(serves(browser, "/before"));
+  const auto network =
+      coppice::detail::socket_registry::thread_of(coppice::detail::core_of(service.home));
+  const std::jthread delay{[&] { network->call([&] { service.test.block(); }); }};
+  CHECK(eventually([&] { return service.test.blocked == 1; }));
+  coppice::detail::cell& listener = *coppice::detail_ref::get(service.site);
+  listener.stop(coppice::exit_reason::shutdown(), listener.deadline_in(60'000));
+  CHECK(eventually([&] { return listener.state() == coppice::detail::cell_state::stopping; }));
+  CHECK(serves(browser, "/meanwhile"));
+  service.test.release.open();
 }
 
 TEST_CASE("the bytes behind urgent data are read without further input") {
