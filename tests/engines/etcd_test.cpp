@@ -12,6 +12,18 @@
 #include "engine_tools.hpp"
 #include "store_model.hpp"
 
+namespace {
+
+/// The first attempt of a write has 1 s, after which a node would repeat it with more time. A
+/// megabyte can take longer on a busy machine.
+coppice::result<std::vector<written>> write_large(database& store, server_options& to,
+                                                  const change& c) {
+  to.timeout = 60s;
+  return store.write({&c, 1});
+}
+
+}  // namespace
+
 TEST_CASE(
     "a record with more beside it than one transaction takes is written whole or not at all") {
   const servers::etcd all{1};
@@ -21,7 +33,7 @@ TEST_CASE(
     change c{"q/1", seen, "lane"};
     for (std::size_t i = 0; i < count; ++i)
       c.pieces.push_back({"q/1/" + std::to_string(1'000 + i), std::string(size, 'x')});
-    return shop->write({&c, 1}).value().front().version;
+    return write_large(*shop, to, c).value().front().version;
   };
   const auto rows = [&] {
     return shop->read({"q/1", 10'000, "q/1/", "q/10", true}).value().rows.size();
@@ -57,14 +69,14 @@ TEST_CASE("a large change whose answer was lost is finished by the next try") {
   for (std::size_t i = 0; i < 2; ++i) {
     transaction part;
     part.put(parts + '/' + std::to_string(i), whole.substr(i * 1'250'000, 1'250'000));
-    REQUIRE(line.post("kv/txn", part.text(), 5s));
+    REQUIRE(line.post("kv/txn", part.text(), 60s));
   }
   transaction record;
   record.put("shop/r/q/1", c.value);
   record.put("shop/n/q/1", parts + "/2");
   REQUIRE(line.post("kv/txn", record.text(), 5s));
 
-  CHECK(shop->write({&c, 1}).value().front().version == 0);  // it is there already
+  CHECK(write_large(*shop, to, c).value().front().version == 0);  // it is there already
   for (const piece& p : c.pieces) CHECK(shop->read({p.key})->value == large);
 }
 
@@ -129,7 +141,7 @@ TEST_CASE("programs that each write a little and end do not fill etcd") {
     const auto program = opened(to);
     for (int n = 0; n < 3; ++n) {
       const change c{"one", program->read({"one"})->version, std::string(1'000'000, 'x')};
-      const auto done = program->write({&c, 1});
+      const auto done = write_large(*program, to, c);
       REQUIRE_MESSAGE(done, done.error().message());
       REQUIRE(done->front().version != 0);
     }
@@ -143,7 +155,7 @@ TEST_CASE("what is overwritten does not fill etcd, and a full one goes on when t
   const auto shop = opened(to);
   const auto put = [&](const std::string& key, std::uint64_t seen, std::size_t size) {
     const change c{key, seen, std::string(size, 'x')};
-    return shop->write({&c, 1});
+    return write_large(*shop, to, c);
   };
   std::uint64_t seen = 0;
   for (int i = 0; i < 60; ++i) {
