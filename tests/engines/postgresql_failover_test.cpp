@@ -5,8 +5,10 @@
 #include <coppice/runtime/single/singleton.hpp>
 
 #include <atomic>
+#include <fstream>
 #include <future>
 #include <list>
+#include <memory>
 #include <optional>
 #include <thread>
 
@@ -53,6 +55,19 @@ class token_holder : public coppice::singleton_actor<> {
  private:
   std::atomic<std::uint64_t>* token_;
 };
+
+/// Connects until that succeeds, as a node does. If the successor answers late, an attempt goes to
+/// the former primary, and must leave it again.
+std::unique_ptr<database> reconnected(server_options& to) {
+  std::unique_ptr<database> connection;
+  servers::wait_until("the new primary", [&] {
+    auto attempt = open_servers(to);
+    if (attempt) connection = std::move(*attempt);
+    else check_fails(attempt, "another server has become the primary");
+    return connection != nullptr;
+  });
+  return connection;
+}
 
 TEST_CASE("the search for a primary waits for silent servers only while that can matter") {
   using states = std::vector<pg::server_state>;
@@ -126,10 +141,42 @@ TEST_CASE("a node leaves a silent primary as soon as its successor has a standby
   const auto promoted = std::chrono::steady_clock::now();
 
   check_fails(waiting.get(), "another server has become the primary");
-  CHECK(must(opened(to)->read({"a"})).value == "1");
+  CHECK(must(reconnected(to)->read({"a"})).value == "1");
   CHECK(to.timeline == 2);
   MESSAGE("served " << (std::chrono::steady_clock::now() - promoted) / 1ms
                     << " ms after the promotion");
+}
+
+TEST_CASE("a node that connects while the successor is slow leaves the former primary again") {
+  servers::postgresql all;
+  all.add_standby();
+  all.add_cascading_standby();
+  server_options to = with_standby(options_of(all));
+  to.url += "&connect_timeout=600";
+  must(put(*opened(to), {"a", 0, "1"}));
+  const frozen cut_off{all.sql("SELECT pid FROM pg_stat_replication")};
+  all.promote();
+  all.sql_on_standby(
+      "SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE sync_state <> 'sync'");
+  to.timeout = 2min;
+  std::string successor;
+  std::ifstream{all.file("standby/postmaster.pid")} >> successor;
+  const std::string outlasted_search =
+      "backend_start > '" + all.sql("SELECT now()") +
+      "' AND backend_start < now() - interval '1 s' AND "
+      "backend_type = 'client backend' AND application_name <> 'psql'";
+
+  std::future<coppice::result<std::unique_ptr<database>>> attempt;
+  {
+    const frozen slow{successor};
+    attempt = std::async(std::launch::async, [&] { return open_servers(to); });
+    servers::wait_until("a connection to the former primary",
+                        [&] { return backends(all, outlasted_search) > 0; });
+  }
+
+  check_fails(attempt.get(), "another server has become the primary");
+  CHECK(must(reconnected(to)->read({"a"})).value == "1");
+  CHECK(to.timeline == 2);
 }
 
 TEST_CASE("a former primary without a standby is reported as a former primary") {
