@@ -70,6 +70,7 @@ TEST_CASE("on one worker, a cheap pipeline keeps up with one, 200 or 20,000 send
     REQUIRE(is_settled(home, book, sent));
     CHECK(book.handled == sent);
     CHECK(book.out_of_order == 0);
+    home.stop(2min);  // the destructor allows 5 s, which 20,000 actors can exceed under emulation
   }
 }
 

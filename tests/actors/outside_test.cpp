@@ -107,7 +107,9 @@ TEST_CASE("an ask from outside times out by its own clock, and the late answer i
   outside test{system};
   const auto at = system.spawn<desk>({.id = "desk"});
   const auto before = std::chrono::steady_clock::now();
-  CHECK(code(test.ask(at, later{1, 200}, 20ms)) == errc::timeout);
+  const errc outcome = code(test.ask(at, later{1, 2'000}, 20ms));
+  // On a busy machine, the deadline can pass before the handler starts.
+  CHECK((outcome == errc::timeout || outcome == errc::expired));
   CHECK(std::chrono::steady_clock::now() - before >= 20ms);
   const auto next = test.ask(at, twice{3}, 30s);  // behind the late one
   REQUIRE(next);
