@@ -14,11 +14,18 @@
 
 namespace {
 
-/// The first attempt of a write has 1 s, after which a node would repeat it with more time. A
+/// The first attempt of a request has 1 s, after which a node would repeat it with more time. A
 /// megabyte can take longer on a busy machine.
+constexpr auto large_request_timeout = 60s;
+
+record read_large(database& store, server_options& to, const look& l) {
+  to.timeout = large_request_timeout;
+  return store.read(l).value();
+}
+
 coppice::result<std::vector<written>> write_large(database& store, server_options& to,
                                                   const change& c) {
-  to.timeout = 60s;
+  to.timeout = large_request_timeout;
   return store.write({&c, 1});
 }
 
@@ -46,7 +53,7 @@ TEST_CASE(
   CHECK(shop->read({"", 1, "q/1/", "q/10"}).value().rows[0].value == "xxxxxxxxxx");
   const std::uint64_t large = put(many, 6, 500'000);
   REQUIRE(large > many);
-  CHECK(shop->read({"", 1, "q/1/", "q/10"}).value().rows[0].value.size() == 500'000);
+  CHECK(read_large(*shop, to, {"", 1, "q/1/", "q/10"}).rows[0].value.size() == 500'000);
   CHECK(put(large, 500, 0) > large);
   CHECK(rows() == 0);
 }
@@ -77,7 +84,7 @@ TEST_CASE("a large change whose answer was lost is finished by the next try") {
   REQUIRE(line.post("kv/txn", record.text(), 5s));
 
   CHECK(write_large(*shop, to, c).value().front().version == 0);  // it is there already
-  for (const piece& p : c.pieces) CHECK(shop->read({p.key})->value == large);
+  for (const piece& p : c.pieces) CHECK(read_large(*shop, to, {p.key}).value == large);
 }
 
 TEST_CASE("etcd with users wants a password, and an empty one is not the store that was there") {
@@ -140,7 +147,7 @@ TEST_CASE("programs that each write a little and end do not fill etcd") {
     server_options to = options_of(one);
     const auto program = opened(to);
     for (int n = 0; n < 3; ++n) {
-      const change c{"one", program->read({"one"})->version, std::string(1'000'000, 'x')};
+      const change c{"one", read_large(*program, to, {"one"}).version, std::string(1'000'000, 'x')};
       const auto done = write_large(*program, to, c);
       REQUIRE_MESSAGE(done, done.error().message());
       REQUIRE(done->front().version != 0);
@@ -168,12 +175,12 @@ TEST_CASE("what is overwritten does not fill etcd, and a full one goes on when t
   for (; done && count < 60; ++count) done = put(std::to_string(count), 0, 1'000'000);
   REQUIRE_FALSE(done);
   CHECK(done.error().code() == coppice::errc::limit);
-  CHECK(shop->read({"0"})->value.size() == 1'000'000);
+  CHECK(read_large(*shop, to, {"0"}).value.size() == 1'000'000);
   server_options other = options_of(one);
-  CHECK(opened(other)->read({"0"})->value.size() == 1'000'000);
-  CHECK(shop->read({"one"})->version == seen);
+  CHECK(read_large(*opened(other), other, {"0"}).value.size() == 1'000'000);
+  CHECK(read_large(*shop, to, {"one"}).version == seen);
   for (int i = 0; i < 10; ++i) {  // which a full one refuses, too: it has to be told that there is
-    const record old = shop->read({std::to_string(i)}).value();  // room
+    const record old = read_large(*shop, to, {std::to_string(i)});  // room
     const change gone{std::to_string(i), old.version, {}};
     servers::wait_until("room", [&] { return shop->write({&gone, 1}).has_value(); });
   }
