@@ -56,6 +56,22 @@ class token_holder : public coppice::singleton_actor<> {
   std::atomic<std::uint64_t>* token_;
 };
 
+/// Adds a standby that has a standby of its own. The options outwait any silent server.
+server_options prepare_failover(servers::postgresql& all) {
+  all.add_standby();
+  all.add_cascading_standby();
+  server_options to = with_standby(options_of(all));
+  to.url += "&connect_timeout=600";
+  return to;
+}
+
+void promote_with_standby(servers::postgresql& all) {
+  all.promote();
+  // A connection from before the promotion stays asynchronous.
+  all.sql_on_standby(
+      "SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE sync_state <> 'sync'");
+}
+
 /// Connects until that succeeds, as a node does. If the successor answers late, an attempt goes to
 /// the former primary, and must leave it again.
 std::unique_ptr<database> reconnected(server_options& to) {
@@ -117,10 +133,7 @@ TEST_CASE("the search for the primary verifies the server's name") {
 
 TEST_CASE("a node leaves a silent primary as soon as its successor has a standby") {
   servers::postgresql all;
-  all.add_standby();
-  all.add_cascading_standby();
-  server_options to = with_standby(options_of(all));
-  to.url += "&connect_timeout=600";
+  server_options to = prepare_failover(all);
   const auto node = opened(to);
   must(put(*node, {"a", 0, "1"}));
   std::optional<frozen> fault;
@@ -134,10 +147,7 @@ TEST_CASE("a node leaves a silent primary as soon as its successor has a standby
   to.timeout = 2min;
   auto waiting = std::async(std::launch::async, [&] { return node->read({"a"}); });
 
-  all.promote();
-  // A connection from before the promotion stays asynchronous.
-  all.sql_on_standby(
-      "SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE sync_state <> 'sync'");
+  promote_with_standby(all);
   const auto promoted = std::chrono::steady_clock::now();
 
   check_fails(waiting.get(), "another server has become the primary");
@@ -149,15 +159,10 @@ TEST_CASE("a node leaves a silent primary as soon as its successor has a standby
 
 TEST_CASE("a node that connects while the successor is slow leaves the former primary again") {
   servers::postgresql all;
-  all.add_standby();
-  all.add_cascading_standby();
-  server_options to = with_standby(options_of(all));
-  to.url += "&connect_timeout=600";
+  server_options to = prepare_failover(all);
   must(put(*opened(to), {"a", 0, "1"}));
   const frozen cut_off{all.sql("SELECT pid FROM pg_stat_replication")};
-  all.promote();
-  all.sql_on_standby(
-      "SELECT pg_terminate_backend(pid) FROM pg_stat_replication WHERE sync_state <> 'sync'");
+  promote_with_standby(all);
   to.timeout = 2min;
   std::string successor;
   std::ifstream{all.file("standby/postmaster.pid")} >> successor;
