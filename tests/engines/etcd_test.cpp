@@ -179,8 +179,9 @@ TEST_CASE("what is overwritten does not fill etcd, and a full one goes on when t
   server_options other = options_of(one);
   CHECK(read_large(*opened(other), other, {"0"}).value.size() == 1'000'000);
   CHECK(read_large(*shop, to, {"one"}).version == seen);
-  for (int i = 0; i < 10; ++i) {  // which a full one refuses, too: it has to be told that there is
-    const record old = read_large(*shop, to, {std::to_string(i)});  // room
+  // A full etcd also refuses deletions, until it is told that there is room.
+  for (int i = 0; i < 10; ++i) {
+    const record old = read_large(*shop, to, {std::to_string(i)});
     const change gone{std::to_string(i), old.version, {}};
     servers::wait_until("room", [&] { return shop->write({&gone, 1}).has_value(); });
   }

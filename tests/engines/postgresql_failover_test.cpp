@@ -56,7 +56,8 @@ class token_holder : public coppice::singleton_actor<> {
   std::atomic<std::uint64_t>* token_;
 };
 
-/// Adds a standby that has a standby of its own. The options outwait any silent server.
+/// Adds a standby that has a standby of its own. The returned options have a long connect timeout,
+/// so that a test cannot pass by waiting for it.
 server_options prepare_failover(servers::postgresql& all) {
   all.add_standby();
   all.add_cascading_standby();
