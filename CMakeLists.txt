@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 cmake_minimum_required(VERSION 3.25)
-project(coppice VERSION 0.7.0 LANGUAGES CXX
+project(coppice VERSION 0.8.0 LANGUAGES CXX
         DESCRIPTION "Supervised actors on the kernel of CAF")
 
 option(COPPICE_EXAMPLES "Build the examples" ${PROJECT_IS_TOP_LEVEL})
