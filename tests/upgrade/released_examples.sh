@@ -15,7 +15,7 @@ source "$root/tests/upgrade/releases.sh"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-mkdir -p include/coppice sources/current
+mkdir -p compiled include/coppice sources/current
 ln -s "$root"/{actors,supervision,runtime,runtime/coppice.hpp} include/coppice/
 cp "$root"/tests/upgrade/released_names*.cpp sources/current/
 
@@ -36,18 +36,26 @@ if ! find current ./*/examples -name '*.cpp' | sed 's|^[.]/||' | sort | grep -E 
   exit 1
 fi
 
-# compile COMPILER RELEASE/PATH
+# in_release COMPILER RELEASE/PATH OPTION...: runs the compiler in the release's folder.
+in_release() {
+  (cd "${2%%/*}" && "$1" -std=c++20 -I../../include -DFLEET_VERSION=2 -Iexamples -Itests "${@:3}" "${2#*/}")
+}
+
+# compile COMPILER RELEASE/PATH. A source is compiled once if several releases have the same text
+# after preprocessing; whichever call creates the folder named after that text compiles it.
 compile() {
-  local output
-  if output=$("$1" -std=c++20 -fsyntax-only -Wall -Wextra -Werror -I../include -DFLEET_VERSION=2 \
-    -I"${2%%/*}/examples" -I"${2%%/*}/tests" "$2" 2>&1); then
+  local output text
+  if text=$(set -o pipefail && in_release "$1" "$2" -E 2>/dev/null | sha256sum) &&
+    ! mkdir "../compiled/${1##*/}-${text%% *}" 2>/dev/null; then
+    echo "same    $1 $2"
+  elif output=$(in_release "$1" "$2" -fsyntax-only -Wall -Wextra -Werror 2>&1); then
     echo "ok      $1 $2"
   else
     printf 'FAILED  %s %s\n%s\n' "$1" "$2" "$output"
     return 1
   fi
 }
-export -f compile
+export -f in_release compile
 
 for compiler in ${COMPILERS:-g++ clang++}; do
   sed "s|^|$compiler |" ../selected
