@@ -23,6 +23,8 @@ if((COPPICE_TESTS OR COPPICE_BENCH) AND
                       "COPPICE_TESTS and COPPICE_BENCH to OFF")
 endif()
 set(COPPICE_SANITIZE "" CACHE STRING "What -fsanitize= is given; empty for none")
+option(COPPICE_PLAIN_PROGRAMS "Compile most tests and examples without COPPICE_SANITIZE" OFF)
+mark_as_advanced(COPPICE_PLAIN_PROGRAMS)
 
 # First, because an enclosing project may have modules with the same names.
 list(PREPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
@@ -67,4 +69,7 @@ if(COPPICE_TESTS)
 endif()
 if(COPPICE_POSTGRESQL AND (COPPICE_EXAMPLES OR COPPICE_TESTS))
   add_subdirectory(tests/kubernetes)
+endif()
+if(COPPICE_PLAIN_PROGRAMS)
+  include(plain_programs)
 endif()

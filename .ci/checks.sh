@@ -2,9 +2,10 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # The parts of `./dev check`: sourced after phases.sh. A part is named PHASE or PHASE:PART, and
 # takes less than 30 minutes on two cores if the parts before it in its phase have run.
-# shellcheck disable=SC2154 # installed_targets, all_seeds, ci_seeds
+# shellcheck disable=SC2154 # installed_targets, all_seeds, ci_seeds, process_programs, other_commands
 
-release_parts=(release:{package,consumers,upgrade,faults,servers,tsan,tsan-install,seeds,debian13})
+release_parts=(release:{build,asan-build,package,consumers,tsan-build,debian13,faults,servers}
+  release:{asan-processes,asan,upgrade,tsan,tsan-install,debian13-demo,seeds})
 slices=8
 long_parts=(asan:{build,suites,servers,migration} tsan:{build,suites}
   gcc:{1..8} gcc:{suites,servers,migration} headers lint tidy:{1..8} seeds smoke browser
@@ -54,6 +55,16 @@ server_tests() {  # server_tests PRESET CTEST-ARGS...
   need build "$1" all "${server_programs[@]}" &&
     suite "$@" --parallel 5 --label-regex '^servers$' --label-exclude '^(smoke|browser)$'
 }
+smoke_tests() {
+  need build asan-full test_engines stock kafka_service kafka_mock hooks catalog transfers_service \
+    lockers &&
+    suite asan-full --parallel 8 --label-regex '^smoke$'
+}
+browser_test() {
+  need cmake/packages.sh browser docs && need build asan-full browser_service &&
+    suite asan-full --label-regex '^browser$'
+}
+memory_programs=(coppice_command filling_service kafka_service pubsub workers_service)
 # Under a sanitizer, the test kafka.memory is skipped.
 kafka_memory() {
   need build release kafka_service && step tests/harness/run.sh tests/kafka/conformance.py build/release memory
@@ -83,11 +94,6 @@ compile_slice() {  # compile_slice NUMBER
   mapfile -t objects < <(objects_of gcc-asan | slice "$1")
   need test ${#objects[@]} -gt 0 && compiles gcc-asan "${objects[@]}"
 }
-compiles() {  # compiles PRESET TARGET...: a build that counts as a test
-  local begin=$SECONDS
-  build "$@"
-  count_test $? $((SECONDS - begin)) "the build of $1"
-}
 tidy_slice() {  # tidy_slice NUMBER
   configure lint &&
     sources 'actors/*.cpp' 'supervision/*.cpp' 'runtime/*.cpp' | slice "$1" |
@@ -96,9 +102,9 @@ tidy_slice() {  # tidy_slice NUMBER
 
 # The test engines.release_test checks the servers' versions, so it must not be skipped.
 trixie_servers() {  # trixie_servers CTEST-ARGS...
-  need cmake/packages.sh systems && need build asan test_engines || return
-  COPPICE_SERVERS_SUITE=trixie suite asan --parallel 3 "$@"
-  need grep -E ' engines\.release_test \.+ +Passed' build/asan/ctest.log
+  need cmake/packages.sh systems && need build asan-full test_engines || return
+  COPPICE_SERVERS_SUITE=trixie suite asan-full --parallel 3 "$@"
+  need grep -E ' engines\.release_test \.+ +Passed' build/asan-full/ctest.log
 }
 
 build_upgrades() {
@@ -112,9 +118,8 @@ release_upgrades() {
   collect released_examples
 }
 
-build_fault_tests() {
-  need build release coppice_command orders hooks tickets lockers transfers_service
-}
+fault_programs=(coppice_command orders hooks tickets lockers transfers_service)
+build_fault_tests() { need build release "${fault_programs[@]}"; }
 member_faults() { tests/examples/replicas_test.sh build/release --only faults --faults 50; }
 # The phase `faults`, with two clusters at a time.
 release_faults() {
@@ -144,6 +149,10 @@ delayed_threads() {
     LD_PRELOAD=libthread_delays.so suite test --label-regex '^threads$' --repeat until-fail:3
 }
 
+build_for_tsan() {
+  compiles tsan threaded_tests four_processors
+  step building build_sanitized sanitize-thread
+}
 # The suites with client sockets run with four workers.
 threaded_under_tsan() {
   local sockets='^(http|routes|tcp)\.'
@@ -165,27 +174,38 @@ run_part() {
   # With this variable, simulations play more seeds and the migration moves more keys.
   [[ $1 =~ ^(release:.*|real-time:.*|delays|arm64|caf)$ ]] || local -x COPPICE_CHECK=1
   case $1 in
-    release:package) step packaged ;;
-    release:consumers) consumers ;;
+    release:build) compiles release "${installed_targets[@]}" "${fault_programs[@]}" "${memory_programs[@]}" ;;
+    release:asan-build) compiles asan-full all "${server_programs[@]}" "${process_programs[@]}" ;;
+    release:package) in_memory step packaged ;;
+    release:consumers) in_memory consumers ;;
+    release:tsan-build) in_memory build_for_tsan ;;
+    release:asan-processes) need build asan-full all "${process_programs[@]}" && process_tests asan-full 3 ;;
+    # CI instruments all code of the first three suites.
+    release:asan)
+      need build asan-full all &&
+        both_kinds asan-full "actors|ownership|supervision|processes|tools|layout|$other_commands"
+      ;;
     release:upgrade) release_upgrades ;;
     release:faults) release_faults ;;
     release:servers)
       # Under a sanitizer, the test exhaustion.backlog is skipped. It mostly waits.
       need build release coppice_command filling_service || return
       start backlog tests/harness/run.sh tests/examples/exhaustion.py build/release backlog
-      server_tests asan
+      server_tests asan-full
       collect backlog
       kafka_memory
       stalled_clients_memory
       ;;
-    release:tsan) threaded_under_tsan ;;
-    release:tsan-install) step calmly tests/tsan/installed.sh ;;
-    release:debian13 | debian13) step tests/systems/container.sh sh -c './dev demo && ./dev test' ;;
+    release:tsan) in_memory threaded_under_tsan ;;
+    release:tsan-install) in_memory step calmly tests/tsan/installed.sh ;;
+    release:debian13) step tests/systems/container.sh ./dev test ;;
+    release:debian13-demo) step tests/systems/container.sh ./dev demo ;;
+    debian13) step tests/systems/container.sh sh -c './dev demo && ./dev test' ;;
     unstable) step tests/systems/debian.sh sid ./dev demo ;;
     arm64) need build test coppice_command starter && step tests/systems/arm64.sh build/test ;;
     caf) other_caf ;;
-    asan:build) compiles asan all "${server_programs[@]}" ;;
-    asan:*) sanitizer_part asan "$part" ;;
+    asan:build) compiles asan-full all "${server_programs[@]}" ;;
+    asan:*) sanitizer_part asan-full "$part" ;;
     tsan:build) compiles tsan all ;;
     # The phase asan tests the installed package.
     tsan:suites)
@@ -232,6 +252,29 @@ record_parts() {  # record_parts PART...
   local part
   for part; do recorded "$part" phase "$part" run_part "$part"; done
 }
+# Parts that compile run beside those that mostly wait, with the lowest priority. The other parts
+# need the cores themselves, so the builds of the waiting parts come before, and the rest after.
+record_overlapping() {  # record_overlapping PART...
+  local part builds=() compiling=() waiting=() rest=()
+  for part; do
+    case $part in
+      release:build | release:asan-build) builds+=("$part") ;;
+      release:package | release:consumers | release:tsan-build | release:debian13) compiling+=("$part") ;;
+      release:faults | release:servers | release:asan-processes) waiting+=("$part") ;;
+      *) rest+=("$part") ;;
+    esac
+  done
+  if [ ${#compiling[@]} -eq 0 ] || [ ${#waiting[@]} -eq 0 ] || ! create_memory_tree; then
+    record_parts "$@"
+    return
+  fi
+  packages browser docs systems  # now, because apt refuses to run twice at a time
+  record_parts "${builds[@]}"
+  start compiling when_idle all_pass record_parts "${compiling[@]}"
+  record_parts "${waiting[@]}"
+  phase "the rest of the parts that compile" collect compiling
+  record_parts "${rest[@]}"
+}
 # Seeds only compute, so they use the cores while the other parts wait.
 run_parts() {  # run_parts PART...
   local part seeds=() others=() other_caf_root=${CAF_ROOT:-}
@@ -242,10 +285,10 @@ run_parts() {  # run_parts PART...
   done
   [ ${#seeds[@]} -eq 0 ] || build_simulator
   if [ ${#seeds[@]} -eq 0 ] || [ ${#others[@]} -eq 0 ]; then
-    record_parts "${seeds[@]}" "${others[@]}"
+    record_overlapping "${seeds[@]}" "${others[@]}"
     return
   fi
   start seeds when_idle all_pass record_parts "${seeds[@]}"
-  record_parts "${others[@]}"
+  record_overlapping "${others[@]}"
   phase "the rest of the seeds" collect seeds
 }

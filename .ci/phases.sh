@@ -1,8 +1,6 @@
 # shellcheck shell=bash
 # SPDX-License-Identifier: BSD-3-Clause
-# The phases of `./dev test` and `./dev ci`: sourced after running.sh, seeds.sh and install.sh.
-# No build runs beside tests, because its disk writes delay the tests that use real time.
-# shellcheck disable=SC2154 # installed_targets, ci_seeds
+# What `./dev lint` and `./dev test` run, and CI with them: sourced after running.sh.
 
 sources() { git ls-files -co --exclude-standard -- "$@"; }
 formatted() {
@@ -44,8 +42,7 @@ other_commands='compile_fail|install|lint|servers'
 slow='long|runbooks'
 
 deterministic() {
-  need build test deterministic_tests &&
-    suite test --parallel "$(nproc)" --label-exclude "^(real_time|tools|$slow|$other_commands)\$"
+  need build test deterministic_tests && computing_tests test "tools|$slow|$other_commands"
 }
 with_real_time() {
   need build test tests/all quick_examples && both_kinds test "$slow|$other_commands"
@@ -72,72 +69,10 @@ Tests are named SUITE.FILE, as in supervision.restart_test. To list them: ctest 
   need build test "${targets[@]}" && suite test "${selection[@]}"
 }
 
-# Under ASan, the flood has a weaker memory bound, and the allocators are off. The chart's test only
-# checks files.
-unsanitized() {
-  need build test test_runtime_real_time test_actors coppice_command &&
-    suite test --parallel 1 \
-      --tests-regex '^(runtime\.flood_test|actors\.(pool|slab)_test\.real_time|kubernetes\.chart)$'
-}
-sanitized() { need build asan all && both_kinds asan "kubernetes|layout|$other_commands"; }
-concurrent() { need build tsan concurrency_tests && suite tsan --label-regex concurrency; }
-# What users have: the libraries, the command, the examples. And coroutines, which g++ 12 gets wrong.
-shipped() {
-  need build gcc "${installed_targets[@]}" examples/all &&
-    suite gcc --label-regex '^(compile_fail|install)$'
-  need build gcc-coroutines test_coroutines && suite gcc-coroutines --label-regex '^coroutines$'
-}
-smoke_tests() {
-  need build asan test_engines stock kafka_service kafka_mock hooks catalog transfers_service \
-    lockers &&
-    suite asan --parallel 5 --label-regex '^smoke$'
-}
-browser_test() {
-  need cmake/packages.sh browser docs && need build asan browser_service &&
-    suite asan --label-regex '^browser$'
-}
-
-# Debian has no Helm. Without it, the test of the chart reports a skip.
-provide_helm() {
-  PATH=$PATH:$PWD/build/helm/bin
-  command -v helm >/dev/null || ! command -v micromamba >/dev/null ||
-    timeout 300 micromamba create --yes --quiet --prefix "$PWD/build/helm" --override-channels \
-      -c conda-forge kubernetes-helm=4
-}
-
-# shellcheck disable=SC2034 # ./dev uses it
-ci_phases=(style test unsanitized asan smoke browser gcc tsan lint seeds)
-run_ci_phase() {
-  case $1 in
-    style) styled ;;
-    test) deterministic ;;
-    unsanitized) provide_helm; unsanitized ;;
-    asan) sanitized ;;
-    smoke) smoke_tests ;;
-    browser) browser_test ;;
-    gcc) shipped ;;
-    tsan) concurrent ;;
-    lint) new_code_linted ;;
-    seeds) play_seeds "$ci_seeds" 1 ;;
-  esac
-}
-record_ci_phase() { recorded "ci:$1" phase "$1" run_ci_phase "$1"; }
-run_ci_phases() {  # run_ci_phases PHASE...
-  local name
-  for name; do
-    [ "$name" != seeds ] || build_simulator
-    record_ci_phase "$name"
-  done
-}
-background_phases() {
-  record_ci_phase lint
-  record_ci_phase seeds
-}
-# The phases `lint` and `seeds` only compute, so they use the cores while the tests of CI wait.
-whole_ci() {
-  run_ci_phases style test unsanitized
-  phase "the optimised simulations" build_simulator
-  start background when_idle all_pass background_phases
-  run_ci_phases asan smoke browser gcc tsan
-  phase "the rest of lint and seeds" collect background
+# shellcheck disable=SC2034 # ci.sh and checks.sh use it
+process_programs=(test_engines kafka_service kafka_mock transfers_service browser_service)
+# The long examples, the runbooks, the smoke tests and the browser tests. Their programs must exist.
+process_tests() {  # process_tests PRESET COUNT: runs COUNT tests at a time
+  need cmake/packages.sh browser docs &&
+    suite "$1" --parallel $((2 * $2)) --label-regex '^processes$' --fixture-exclude-setup .
 }

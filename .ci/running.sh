@@ -45,7 +45,7 @@ calmly() { if setarch -R true 2>/dev/null; then setarch -R "$@"; else "$@"; fi; 
 
 # Runs ctest, and adds its results to the totals. A failed test is never retried.
 suite() {  # suite PRESET CTEST-ARGS...
-  local preset=$1 log=build/$1/ctest.log code total bad=0 skips builds
+  local preset=$1 log=build/$1/ctest.$BASHPID.log code total bad=0 skips builds
   shift
   calmly ctest --preset "$preset" --no-tests=error --no-label-summary "$@" 2>&1 | tee "$log"
   code=${PIPESTATUS[0]}
@@ -62,23 +62,29 @@ suite() {  # suite PRESET CTEST-ARGS...
   failed=$((failed + bad))
   mapfile -t -O ${#test_times[@]} test_times < <(
     sed -nE 's/^.* Test +#[0-9]+: (\S+) .* ([0-9]+)\.[0-9]+ sec$/\2 \1/p' "$log")
+  mv "$log" "build/$preset/ctest.log"  # only now, because two runs can share a build
 }
 
-# Runs the tests that only compute, one on each core, and then those that use real time.
-both_kinds() {  # both_kinds PRESET EXCLUDED-LABELS CTEST-ARGS...
-  suite "$1" --parallel "$(nproc)" --label-exclude "^(real_time|$2)\$" "${@:3}"
-  suite "$1" --label-regex '^real_time$' --label-exclude "^($2)\$" "${@:3}"
+# These three take a preset, and the labels to exclude. Tests that only compute run one on each core.
+computing_tests() { suite "$1" --parallel "$(nproc)" --label-exclude "^(real_time|$2)\$"; }
+real_time_tests() { suite "$1" --label-regex '^real_time$' --label-exclude "^($2)\$"; }
+both_kinds() {
+  computing_tests "$@"
+  real_time_tests "$@"
 }
 
-count_test() {  # count_test EXIT-CODE SECONDS NAME
+count_result() {  # count_result EXIT-CODE NAME
   case $1 in
     0) passed=$((passed + 1)) ;;
     77) skipped=$((skipped + 1)) ;;
     *)
       failed=$((failed + 1))
-      echo "FAILED with exit code $1: $3"
+      echo "FAILED with exit code $1: $2"
       ;;
   esac
+}
+count_test() {  # count_test EXIT-CODE SECONDS NAME
+  count_result "$1" "$3"
   test_times+=("$2 $3")
 }
 # Runs a command that is one test by itself.
@@ -86,6 +92,10 @@ step() {
   local begin=$SECONDS
   "$@"
   count_test $? $((SECONDS - begin)) "$*"
+}
+compiles() {  # compiles PRESET TARGET...: a build that counts as a test
+  build "$@"
+  count_result $? "the build of $1"
 }
 # Runs a command that the following tests depend on. Only its failure is counted.
 need() { "$@" || { failed=$((failed + 1)); return 1; }; }
@@ -98,6 +108,7 @@ start() {
   mkdir -p build/jobs
   rm -f "$job.seconds"
   (
+    trap 'exit 130' INT  # a background job would ignore Ctrl-C
     begin=$SECONDS
     "${@:2}"
     code=$?
@@ -128,6 +139,9 @@ all_pass() {
 }
 
 minutes() { printf '%d.%d' $(($1 / 60)) $(($1 % 60 / 6)); }
+slowest() {  # slowest COUNT: reads lines of "SECONDS NAME"
+  sort -rn | awk -v count="$1" 'NF && NR <= count { seconds = $1; $1 = ""; printf "%6d s %s\n", seconds, $0 }'
+}
 
 phase() {  # phase TITLE COMMAND...
   local title=$1 begin=$SECONDS built=$build_seconds taken
@@ -138,8 +152,7 @@ phase() {  # phase TITLE COMMAND...
   taken=$((SECONDS - begin)) built=$((build_seconds - built))
   if [ ${#test_times[@]} -gt 0 ]; then
     printf '\nThe slowest tests:\n'
-    printf '%s\n' "${test_times[@]}" | sort -rn |
-      awk 'NR <= 10 { seconds = $1; $1 = ""; printf "%6d s %s\n", seconds, $0 }'
+    printf '%s\n' "${test_times[@]}" | slowest 10
   fi
   printf '== %s: %s minutes (build %s, tests %s)\n' "$title" "$(minutes $taken)" \
     "$(minutes $built)" "$(minutes $((taken - built)))"

@@ -5,7 +5,7 @@
 # The names of the test files that take their seeds from the environment.
 simulations() { grep -l '"seeds.hpp"' tests/simulation/*_test.cpp | xargs -r basename -s .cpp; }
 seeds_preset="test"
-# shellcheck disable=SC2034 # phases.sh and checks.sh use them
+# shellcheck disable=SC2034 # ci.sh and checks.sh use them
 ci_seeds=150 all_seeds=500
 play_cases() {  # play_cases NAME FILTER COUNT FIRST
   local log=build/$seeds_preset/$1.$4.log begin=$SECONDS code cases="seeds $4 to $(($4 + $3 - 1))"

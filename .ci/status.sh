@@ -41,14 +41,14 @@ describe_commit() {  # describe_commit COMMIT
 
 print_status() {  # print_status NAME...
   local name result commit seconds skips
-  printf '%-20s %-10s %7s %7s  %s\n' check result minutes skipped commit
+  printf '%-22s %-10s %7s %7s  %s\n' check result minutes skipped commit
   for name; do
     if [ -f "build/checks/$name" ]; then
       read -r result commit seconds skips <"build/checks/$name"
-      printf '%-20s %-10s %7s %7s  %s\n' "$name" "$result" "$(minutes "$seconds")" "$skips" \
+      printf '%-22s %-10s %7s %7s  %s\n' "$name" "$result" "$(minutes "$seconds")" "$skips" \
         "$(describe_commit "$commit")"
     else
-      printf '%-20s %s\n' "$name" "not run"
+      printf '%-22s %s\n' "$name" "not run"
     fi
   done
 }

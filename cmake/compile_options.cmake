@@ -16,6 +16,13 @@ if(PROJECT_IS_TOP_LEVEL)
                       -Woverloaded-virtual)
 endif()
 
+# The preset `test` leaves this setting empty outside CI, so that a new compiler's warning stops no
+# user. With the compiler of CI the options must be the same, or CI could not reuse the objects.
+if("${CMAKE_COMPILE_WARNING_AS_ERROR}" STREQUAL "" AND DEFINED CMAKE_COMPILE_WARNING_AS_ERROR
+   AND "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^Clang 14\\.")
+  set(CMAKE_COMPILE_WARNING_AS_ERROR ON)
+endif()
+
 if(COPPICE_SANITIZE)
   # No check for null: CAF's headers dereference a null std::shared_ptr<std::tuple<>> whenever a
   # function is spawned without arguments.
@@ -37,6 +44,9 @@ endif()
 # clang optimises faster if it inlines only small functions, which is enough for tests.
 if(COPPICE_TESTS AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options("SHELL:-mllvm -inline-threshold=45" "SHELL:-mllvm -inlinehint-threshold=45")
+  if(COPPICE_SANITIZE)
+    add_compile_options(-gline-tables-only)
+  endif()
   if(COPPICE_SANITIZE MATCHES "address")  # tests/CMakeLists.txt says why they turn this check off
     add_compile_options(-fsanitize-address-use-after-return=never)
   endif()
@@ -51,6 +61,7 @@ endif()
 # For tests, and for what where all is tested only has to compile: not optimised either.
 set(COPPICE_QUICK_OPTIONS $<$<CONFIG:Debug>:-O0> ${COPPICE_FEWER_CHECKS})
 
+# The presets have a launcher of their own, cached_compiler.sh.
 find_program(CCACHE_PROGRAM ccache)
 mark_as_advanced(CCACHE_PROGRAM)
 if(PROJECT_IS_TOP_LEVEL AND CCACHE_PROGRAM AND NOT CMAKE_CXX_COMPILER_LAUNCHER)

@@ -14,6 +14,9 @@ endif()
 if(COPPICE_SANITIZE MATCHES "thread")
   list(APPEND COPPICE_USER_LINK_OPTIONS -Wl,-u,coppice_tsan_support)  # actors/caf/adapter_tsan.cpp
 endif()
+if(COPPICE_PLAIN_PROGRAMS)  # see plain_programs.cmake
+  set(COPPICE_USER_COMPILE_OPTIONS "")
+endif()
 string(JOIN " " pc_compile_options -pthread ${COPPICE_USER_COMPILE_OPTIONS})
 string(JOIN " " pc_link_options -pthread ${COPPICE_USER_LINK_OPTIONS})
 

@@ -1,13 +1,19 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # Precompiled headers that several targets share. They halve clang's time for a typical source.
-# g++ gains nothing from them, so its builds also report includes that a source lacks.
+# g++ gains only where a source is small and unoptimised. It compiles the libraries and the tests
+# without them, and so also reports includes that a source lacks.
 
-# coppice_header_set(NAME TYPE HEADER... LINKS LIBRARY... [OPTIONS OPTION...]): defines a set. TYPE is
-# LIBRARY or PROGRAM, because their position-independent code differs. The targets that use the set
-# must have its optimisation and sanitizer options: those of the current directory, and OPTIONS.
+# coppice_header_set(NAME TYPE HEADER... LINKS LIBRARY... [OPTIONS OPTION...] [ALSO_GCC]): defines a
+# set. TYPE is LIBRARY or PROGRAM, because their position-independent code differs. The targets that
+# use the set must have its optimisation and sanitizer options: those of the current directory, and
+# OPTIONS. With ALSO_GCC, a Debug build of the tests with g++ uses the set too.
 function(coppice_header_set name type)
-  cmake_parse_arguments(PARSE_ARGV 2 arg "" "" "LINKS;OPTIONS")
-  if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang" OR CMAKE_DISABLE_PRECOMPILE_HEADERS
+  cmake_parse_arguments(PARSE_ARGV 2 arg ALSO_GCC "" "LINKS;OPTIONS")
+  set(compilers Clang)
+  if(arg_ALSO_GCC AND COPPICE_TESTS AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+    list(APPEND compilers GNU)
+  endif()
+  if(NOT CMAKE_CXX_COMPILER_ID IN_LIST compilers OR CMAKE_DISABLE_PRECOMPILE_HEADERS
      OR NOT PROJECT_IS_TOP_LEVEL)
     return()
   endif()
@@ -23,8 +29,9 @@ function(coppice_header_set name type)
                                $<TARGET_PROPERTY:${library},INTERFACE_INCLUDE_DIRECTORIES>)
   endforeach()
   target_precompile_headers(headers_${name} PRIVATE ${arg_UNPARSED_ARGUMENTS})
-  # With a timestamp in the file, the compiler cache would never find it again.
-  target_compile_options(headers_${name} PRIVATE "SHELL:-Xclang -fno-pch-timestamp" ${arg_OPTIONS})
+  # With a timestamp in the file, plain ccache would never find it again.
+  target_compile_options(headers_${name} PRIVATE ${arg_OPTIONS}
+                         "$<$<CXX_COMPILER_ID:Clang>:SHELL:-Xclang -fno-pch-timestamp>")
   set_target_properties(headers_${name} PROPERTIES UNITY_BUILD OFF)
 endfunction()
 

@@ -156,7 +156,7 @@ if(COPPICE_TESTS)
                    ${PROJECT_BINARY_DIR}/tests/command/bookings)
 endif()
 
-coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime)
+coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime ALSO_GCC)
 foreach(program auction auction_test bank booking booking_test catalog crashing_service decoder
                 devices devices_test filling_service first gateway pubsub
                 fleet fleet_1 fleet_test hits hooks hooks_world https_service lockers orders sensor
@@ -165,3 +165,6 @@ foreach(program auction auction_test bank booking booking_test catalog crashing_
     coppice_use_headers(services ${program})
   endif()
 endforeach()
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")  # which refuses a header without their debug information
+  set_target_properties(crashing_service decoder PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+endif()

@@ -15,14 +15,14 @@ add_compile_options(${COPPICE_QUICK_OPTIONS})
 add_compile_definitions(DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 coppice_use_private_namespaces()
 
-# For tests that have to know it; the compilers tell it in different ways.
-if(COPPICE_SANITIZE MATCHES "address")
-  add_compile_definitions(UNDER_ADDRESS_SANITIZER)
-elseif(COPPICE_SANITIZE MATCHES "thread")
+# The compilers tell this in different ways. For AddressSanitizer, see support/sanitizer.hpp.
+if(COPPICE_SANITIZE MATCHES "thread")
   add_compile_definitions(UNDER_THREAD_SANITIZER)
 endif()
 
-add_library(doctest_main OBJECT main.cpp determinism.cpp)
+file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/source_folder CONTENT "@PROJECT_SOURCE_DIR@\n" @ONLY)
+
+add_library(doctest_main OBJECT main.cpp determinism.cpp folders.cpp)
 target_link_libraries(doctest_main PUBLIC doctest::doctest)
 target_include_directories(doctest_main PUBLIC . support)
 target_include_directories(doctest_main PRIVATE ${PROJECT_BINARY_DIR}/include/actors)
@@ -89,7 +89,7 @@ add_library(released_names OBJECT upgrade/released_names.cpp upgrade/released_na
 set_target_properties(released_names PROPERTIES UNITY_BUILD OFF)
 target_link_libraries(released_names PRIVATE coppice_runtime_testing)
 
-# The seeded simulations again, for `./dev simulate`. Optimising them pays off only over many seeds.
+# The seeded simulations are optimised, because they run for long. `./dev simulate` builds only them.
 coppice_header_set(optimised_tests PROGRAM ${test_headers} LINKS coppice_runtime doctest::doctest
                    OPTIONS -O1)
 test_program(simulator optimised coppice_runtime_testing)
@@ -102,12 +102,19 @@ foreach(source IN LISTS simulation_sources)
 endforeach()
 target_include_directories(simulator PRIVATE simulation)
 target_compile_options(simulator PRIVATE -O1)
-set_target_properties(simulator PROPERTIES EXCLUDE_FROM_ALL ON EXPORT_COMPILE_COMMANDS OFF)
+set_target_properties(simulator PROPERTIES EXCLUDE_FROM_ALL ON)
 
 # g++ warns about types from anonymous namespaces in included files, so only clang builds batches.
 if("$CACHE{CMAKE_UNITY_BUILD}" AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
   include(batches.cmake)
 endif()
+
+# test_simulation links their objects, instead of compiling their sources again.
+get_target_property(simulation_sources test_simulation SOURCES)
+get_target_property(seeded_sources simulator SOURCES)
+list(REMOVE_ITEM simulation_sources ${seeded_sources})
+set_property(TARGET test_simulation PROPERTY SOURCES $<TARGET_OBJECTS:simulator> ${simulation_sources})
+add_dependencies(test_simulation simulator)
 
 # Some suites again with the shared libraries. The tests have hidden visibility, so they and the library
 # each have their own descriptors of every type.
@@ -175,8 +182,10 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     actors/ask_test.cpp actors/coroutine_constructs_test.cpp actors/coroutine_test.cpp
     actors/coroutines_page_test.cpp actors/reply_set_test.cpp actors/turn_test.cpp)
   target_link_libraries(test_coroutines PRIVATE doctest_main coppice_actors_testing)
-  target_compile_definitions(test_coroutines PRIVATE
-    COPPICE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" COPPICE_BUILD_DIR="${PROJECT_BINARY_DIR}")
+  if(NOT COPPICE_SANITIZE)
+    target_compile_options(test_coroutines PRIVATE -fsanitize=address -fno-omit-frame-pointer)
+    target_link_options(test_coroutines PRIVATE -fsanitize=address)
+  endif()
   coppice_instrument(test_coroutines)
   add_test(NAME coroutines COMMAND test_coroutines)
   set_tests_properties(coroutines PROPERTIES TIMEOUT 240 LABELS coroutines
@@ -202,6 +211,7 @@ if(COPPICE_EXAMPLES)
     endif()
     if(NOT name MATCHES "^(auction|core_libraries|sensor|tickets)_test$")
       set_property(TEST examples.${name} APPEND PROPERTY LABELS long)
+      process_tests(examples.${name})
     endif()
   endfunction()
   file(GLOB scripts CONFIGURE_DEPENDS examples/*_test.sh)
@@ -283,7 +293,8 @@ if(COPPICE_EXAMPLES)
     if(name MATCHES "^(machines|etcd|postgresql|migration|shards|kafka)$")
       set_tests_properties(runbooks.${name} PROPERTIES COST 100 LABELS "runbooks;servers")
     else()
-      cluster_tests(runbooks.${name})
+      real_time_tests(runbooks.${name})
+      process_tests(runbooks.${name})
     endif()
   endforeach()
   add_test(NAME build_runbook_kafka_mock
@@ -298,7 +309,8 @@ if(COPPICE_EXAMPLES)
   add_test(NAME runbooks.planted
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/runbooks/planted.sh ${PROJECT_BINARY_DIR})
   set_tests_properties(runbooks.planted PROPERTIES TIMEOUT 600 LABELS runbooks)
-  cluster_tests(runbooks.planted)
+  real_time_tests(runbooks.planted)
+  process_tests(runbooks.planted)
 endif()
 
 # Each mistake that our templates explain must be refused with our sentence.
@@ -311,6 +323,15 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/run.sh)
 endif()
 
 include(kafka/tests.cmake)
+
+get_directory_property(smoke_tests TESTS)
+list(FILTER smoke_tests INCLUDE REGEX "^smoke\\.")
+process_tests(${smoke_tests})
+if(COPPICE_EXAMPLES)  # the longest begin first, so that none runs alone at the end
+  set_tests_properties(examples.deployments_test examples.replicas_test examples.crashes_test
+                       runbooks.failover smoke.stock_etcd smoke.rabbitmq smoke.postgresql
+                       smoke.command_results PROPERTIES COST 200)
+endif()
 
 # A program or script that cannot run on this machine exits with 77; see skip.hpp.
 get_directory_property(all_tests TESTS)

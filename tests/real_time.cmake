@@ -4,9 +4,11 @@
 #   label `threads`    doctest cases that use threads, processes, sockets or the clock; they run
 #                      under TSan
 #   label `real_time`  those, and the scripts that run programs; not the tests with `servers`
+#   label `processes`  the long examples, runbooks, smoke tests and browser tests, which CI runs
+#                      without sanitizers
 #
-# These tests share the five slots of real_time.json, and one that runs a cluster takes two. All other
-# doctest cases run with COPPICE_ONE_THREAD; see determinism.hpp.
+# The other real-time tests share the five slots of real_time.json, and one that runs a cluster
+# takes two. All other doctest cases run with COPPICE_ONE_THREAD; see determinism.hpp.
 #
 # A file whose cases mostly use real time is listed here. In any other file, such a case is marked:
 #
@@ -70,6 +72,13 @@ endfunction()
 function(cluster_tests)
   real_time_tests(${ARGN})
   set_tests_properties(${ARGN} PROPERTIES RESOURCE_GROUPS real_time:2 PROCESSORS 2 COST 100)
+endfunction()
+
+# process_tests(TEST...): the label `processes`. These tests mostly wait, so CI runs four at a time.
+# They need no slot for that, and each counts as two of ctest's jobs.
+function(process_tests)
+  set_property(TEST ${ARGN} APPEND PROPERTY LABELS processes)
+  set_tests_properties(${ARGN} PROPERTIES RESOURCE_GROUPS "" PROCESSORS 2 COST 100)
 endfunction()
 
 # uses_threads(PROGRAM TEST...)

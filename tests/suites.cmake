@@ -53,8 +53,6 @@ endfunction()
 function(test_program name headers)
   add_executable(${name})
   target_link_libraries(${name} PRIVATE doctest_main ${ARGN})
-  target_compile_definitions(${name} PRIVATE
-    COPPICE_SOURCE_DIR="${PROJECT_SOURCE_DIR}" COPPICE_BUILD_DIR="${PROJECT_BINARY_DIR}")
   coppice_instrument(${name})
   coppice_use_headers(${headers}_tests ${name})
 endfunction()

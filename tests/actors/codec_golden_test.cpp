@@ -11,6 +11,7 @@
 
 #include "codec_events.hpp"
 #include "codec_tools.hpp"
+#include "folders.hpp"
 
 using namespace codec_events;
 using namespace codec_tools;
@@ -83,7 +84,7 @@ struct line {
 };
 std::map<std::string, line> golden() {
   std::map<std::string, line> all;
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/actors/golden/events.txt"};
+  std::ifstream file{source_path("tests/actors/golden/events.txt")};
   for (std::string text; std::getline(file, text);) {
     if (text.empty() || text[0] == '#') continue;
     std::istringstream words{text};
@@ -137,7 +138,7 @@ TEST_CASE("an event is still written as it was released") {
 }
 
 TEST_CASE("the page about the format shows the bytes of a golden line") {
-  std::ifstream page{COPPICE_SOURCE_DIR "/docs/internals/codec.md"};
+  std::ifstream page{source_path("docs/internals/codec.md")};
   std::string shown, text;
   while (std::getline(page, text) && text != "<!-- bytes of parcel/3 -->") continue;
   std::getline(page, text);

@@ -13,6 +13,7 @@
 
 #include "codec_events.hpp"
 #include "codec_tools.hpp"
+#include "folders.hpp"
 
 using namespace codec_events;
 using namespace codec_tools;
@@ -26,7 +27,7 @@ constexpr int values = 10'000, events = 2000;
 /// Runs the other implementation; what it prints.
 std::string python(const std::string& arguments) {
   const std::string command =
-      "/usr/bin/python3 '" COPPICE_SOURCE_DIR "/tests/actors/codec_peers_test.py' " + arguments;
+      "/usr/bin/python3 '" + source_path("tests/actors/codec_peers_test.py") + "' " + arguments;
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> pipe{popen(command.c_str(), "r"), pclose};
   std::string all;
   char block[65'536];

@@ -45,3 +45,7 @@ endforeach()
 add_test(NAME browser.site COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/site_test.py)
 set_tests_properties(browser.site PROPERTIES
                      TIMEOUT 600 LABELS "servers;browser" SKIP_RETURN_CODE 77)
+
+get_directory_property(browser_tests TESTS)
+list(FILTER browser_tests INCLUDE REGEX "^browser\\.")
+process_tests(${browser_tests})

@@ -12,6 +12,8 @@
 #include <memory>
 #include <unordered_map>
 
+#include "folders.hpp"
+
 using namespace coppice::detail;
 
 namespace {
@@ -234,7 +236,7 @@ TEST_CASE("a payload's hash ignores its idempotency key and the order of its map
 }
 
 TEST_CASE("the crash file's format is fixed, and a truncated file is refused") {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/shop.alpha.crashes", std::ios::binary};
+  std::ifstream file{source_path("tests/store/golden/shop.alpha.crashes"), std::ios::binary};
   const std::string golden{std::istreambuf_iterator<char>{file}, {}};
   const std::vector<death_report> all = parse_crash_file(golden).value();
   REQUIRE(all.size() == 1);

@@ -10,6 +10,8 @@
 #include <string>
 #include <vector>
 
+#include "folders.hpp"
+
 using coppice::detection;
 using coppice::errc;
 using coppice::fitted;
@@ -29,7 +31,7 @@ std::string complaint(const liveness_options& o) {
 }
 
 std::string liveness_document() {
-  std::ifstream file{COPPICE_SOURCE_DIR "/docs/concepts/liveness.md"};
+  std::ifstream file{source_path("docs/concepts/liveness.md")};
   std::stringstream content;
   content << file.rdbuf();
   return content.str();

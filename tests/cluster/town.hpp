@@ -2,6 +2,7 @@
 #pragma once
 
 #include "intruder.hpp"
+#include "sanitizer.hpp"
 
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/runtime/wire/certificates.hpp>
@@ -18,10 +19,6 @@
 #include <thread>
 #include <variant>
 #include <vector>
-
-#if defined(UNDER_ADDRESS_SANITIZER) || defined(UNDER_THREAD_SANITIZER)
-extern "C" std::size_t __sanitizer_get_current_allocated_bytes();  // its header is not packaged
-#endif
 
 /// A small cluster that is attacked, and those in it who must not notice.
 namespace local {
@@ -55,14 +52,11 @@ class store : public coppice::actor<take, parcel> {
 
 /// Of the nodes and of the intruder, who lives in the same process.
 inline std::uint64_t memory_in_use() {
-#if defined(UNDER_ADDRESS_SANITIZER) || defined(UNDER_THREAD_SANITIZER)
-  return __sanitizer_get_current_allocated_bytes();
-#else
+  if (has_sanitizer_allocator()) return __sanitizer_get_current_allocated_bytes();
   std::ifstream statm{"/proc/self/statm"};
   std::uint64_t all = 0, resident = 0;
   statm >> all >> resident;
   return resident * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-#endif
 }
 
 inline std::size_t open_descriptors() {

@@ -16,6 +16,7 @@
 #include <iostream>
 #include <map>
 
+#include "folders.hpp"
 #include "private_disk.hpp"
 #include "process.hpp"
 #include "skip.hpp"
@@ -293,7 +294,7 @@ TEST_CASE_FIXTURE(backed_up, "a restored tombstone's age counts from the restore
 
 TEST_CASE_FIXTURE(backed_up, "files written by earlier releases can be restored") {
   for (const std::string name : {"store-1.db", "store-2.db"}) {
-    CHECK(run("restore", COPPICE_SOURCE_DIR "/tests/store/golden/" + name).err == "");
+    CHECK(run("restore", source_path("tests/store/golden/" + name)).err == "");
     CHECK_FALSE(value_of(db, "s/accounts/a").empty());
   }
 }

@@ -7,6 +7,7 @@
 #include <sstream>
 #include <string>
 
+#include "folders.hpp"
 #include "tools.hpp"
 
 TEST_CASE("docs/commands.md is what the command prints") {
@@ -14,7 +15,7 @@ TEST_CASE("docs/commands.md is what the command prints") {
   REQUIRE(printed.code == 0);
   CHECK(tools::contains(printed.out, "| `--watch TEXT` | how long to watch each restarted node"));
   std::ostringstream page;
-  page << std::ifstream{COPPICE_SOURCE_DIR "/docs/commands.md"}.rdbuf();
+  page << std::ifstream{source_path("docs/commands.md")}.rdbuf();
   CHECK_MESSAGE((page.str() == printed.out),
                 "run: build/test/runtime/coppice help --markdown > docs/commands.md");
 }

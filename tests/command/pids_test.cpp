@@ -19,6 +19,7 @@
 #include <string>
 #include <thread>
 
+#include "folders.hpp"
 #include "process.hpp"
 #include "skip.hpp"
 
@@ -210,7 +211,7 @@ TEST_CASE("a folder for running clusters is one's own") {
 }
 
 TEST_CASE("the state that `up` publishes keeps its format") {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/command/golden/up_state.json"};
+  std::ifstream file{source_path("tests/command/golden/up_state.json")};
   std::string golden;
   std::getline(file, golden);
   const up_state state{{41, 7},

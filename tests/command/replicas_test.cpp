@@ -17,6 +17,8 @@
 
 #include <unistd.h>
 
+#include "folders.hpp"
+
 namespace {
 
 using namespace coppice::command;
@@ -145,7 +147,7 @@ TEST_CASE_FIXTURE(empty_member, "the members of another store are left alone") {
 TEST_CASE("the record of the members overrides the nodes' hosts, and no part of it passes") {
   using namespace coppice::store;
   coppice::store_config config{.url = "etcd://a:1,b:1,c:1,d:1,e:1",
-                               .directory = COPPICE_SOURCE_DIR "/tests/store/golden"};
+                               .directory = source_path("tests/store/golden")};
   CHECK(member_addresses(config) == std::vector<std::string>{"10.0.0.1:7379", "[fd00::2]:7381",
                                                              "gamma.example:7383", "d:1", "e:1"});
   config.members = {"a:1", "b:1", "c:1", "d:1", "e:1"};
@@ -171,7 +173,7 @@ TEST_CASE("members that start together all get their directory" *
     CHECK(other.get());
   }
   std::filesystem::remove_all(root);
-  CHECK_FALSE(coppice::make_directories(COPPICE_SOURCE_DIR "/README.md"));
+  CHECK_FALSE(coppice::make_directories(source_path("README.md")));
 }
 
 TEST_CASE("flags and warnings follow the release of etcd" * doctest::test_suite("real_time")) {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include "folders.hpp"
 #include "tools.hpp"
 
 #include <coppice/runtime/config/keys.hpp>
@@ -111,7 +112,7 @@ allow roles ["stock"] paths ["/orders/intake"] events ["*"]
 
 // Its nodes compare theirs with ours: these lines were written by it, and are never written anew.
 TEST_CASE("a file gives the text and the digest that it gave in the first release") {
-  const std::string golden = COPPICE_SOURCE_DIR "/tests/config/golden/first_release";
+  const std::string golden = source_path("tests/config/golden/first_release");
   const cluster_config config = read(tools::read_file(golden + ".toml"));
   CHECK(canonical(config) + "digest " + std::to_string(digest(config)) + '\n' ==
         tools::read_file(golden + ".canonical"));

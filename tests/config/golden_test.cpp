@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include "folders.hpp"
 #include "tools.hpp"
 
 #include <doctest/doctest.h>
@@ -9,7 +10,7 @@ using namespace coppice;
 namespace fs = std::filesystem;
 
 TEST_CASE("each wrong file of golden/ is refused with exactly the lines beside it") {
-  const fs::path golden = fs::path{COPPICE_SOURCE_DIR} / "tests/config/golden";
+  const fs::path golden = source_path("tests/config/golden");
   std::set<fs::path> files;
   for (const auto& file : fs::directory_iterator{golden}) files.insert(file.path());
   int walked = 0;

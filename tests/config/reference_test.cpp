@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include "folders.hpp"
 #include "tools.hpp"
 
 #include <coppice/runtime/config/keys.hpp>
@@ -13,7 +14,7 @@ namespace fs = std::filesystem;
 namespace {
 
 void same_as_file(const fs::path& path, const std::string& generated) {
-  const fs::path file = fs::path{COPPICE_SOURCE_DIR} / path;
+  const fs::path file = source_path(path);
   CAPTURE(path.string());
   if (tools::regenerate()) tools::write_file(file, generated);
   else CHECK_MESSAGE((tools::read_file(file) == generated), tools::how_to_regenerate);

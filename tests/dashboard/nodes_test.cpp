@@ -15,6 +15,7 @@
 #include <stdexcept>
 #include <string>
 
+#include "folders.hpp"
 #include "process.hpp"
 #include "shop_cluster.hpp"
 #include "site.hpp"
@@ -93,7 +94,7 @@ TEST_CASE("the page needs no token, and its data and actions need one") {
   shop.start("alpha", add_clerk);
 
   for (const auto& file :
-       std::filesystem::directory_iterator{COPPICE_SOURCE_DIR "/runtime/dashboard/web"}) {
+       std::filesystem::directory_iterator{source_path("runtime/dashboard/web")}) {
     const std::string name = file.path().filename();
     CAPTURE(name);
     const auto got =

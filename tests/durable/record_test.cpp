@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What a record holds, and which builds can read it.
 #include "durable_stage.hpp"
+#include "folders.hpp"
 
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -143,7 +144,7 @@ TEST_CASE("an event whose state would be too large is refused, and no other") {
 
 TEST_CASE("the file that the first release with a store has written is read by every later one") {
   const std::filesystem::path copy = std::filesystem::temp_directory_path() / "golden-store.db";
-  std::filesystem::copy_file(COPPICE_SOURCE_DIR "/tests/store/golden/store-1.db", copy,
+  std::filesystem::copy_file(source_path("tests/store/golden/store-1.db"), copy,
                              std::filesystem::copy_options::overwrite_existing);
   {
     auto file = coppice::store::sqlite_file::open(copy, 0ms);
@@ -179,7 +180,7 @@ struct member : stage {
     plant([&](coppice::children& c) { accounts = c.keyed<types::account>("accounts"); });
   }
 };
-const std::string second_golden = COPPICE_SOURCE_DIR "/tests/store/golden/store-2.db";
+const std::string second_golden = source_path("tests/store/golden/store-2.db");
 
 }  // namespace
 

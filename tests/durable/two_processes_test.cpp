@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Several processes under one node name use one store, as in an overlapping deployment.
+#include "folders.hpp"
 #include "queue_stage.hpp"
 
 #include <fstream>
@@ -156,7 +157,7 @@ TEST_CASE("the older of two processes with one name in a cluster is refused, and
 
 TEST_CASE(
     "the commit log and the reply's schema in a stored record are read by every later build") {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/commit-log-record.txt"};
+  std::ifstream file{source_path("tests/store/golden/commit-log-record.txt")};
   std::string digits, bytes;
   REQUIRE(static_cast<bool>(file >> digits));
   for (std::size_t i = 0; i < digits.size(); i += 2)

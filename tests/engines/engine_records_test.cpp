@@ -2,6 +2,7 @@
 // What the first release with engines on servers has left there is read. `golden/` has a backup of
 // each, as users make them.
 #include "engine_tools.hpp"
+#include "folders.hpp"
 #include "store_model.hpp"
 
 #include <cstdlib>
@@ -36,7 +37,7 @@ void check_golden(server_options& to) {
 TEST_CASE("a backup of etcd from the first release with it is read") {
   servers::etcd one{1};
   server_options to = options_of(one);
-  const std::string golden = COPPICE_SOURCE_DIR "/tests/store/golden/store-1.etcd";
+  const std::string golden = source_path("tests/store/golden/store-1.etcd");
   if (anew) {
     write_golden(to);
     one.back_up(golden);
@@ -48,7 +49,7 @@ TEST_CASE("a backup of etcd from the first release with it is read") {
 TEST_CASE("a dump of PostgreSQL from the first release with it is read") {
   const servers::postgresql one;
   server_options to = options_of(one);
-  const std::string golden = COPPICE_SOURCE_DIR "/tests/store/golden/store-1.sql";
+  const std::string golden = source_path("tests/store/golden/store-1.sql");
   if (anew) {
     write_golden(to);
     one.run("pg_dump", "--no-owner -f '" + golden + "'");

@@ -7,6 +7,7 @@
 #include <random>
 
 #include "etcd_tools.hpp"
+#include "folders.hpp"
 
 using namespace etcd_tools;
 
@@ -183,7 +184,7 @@ TEST_CASE("an unfinished restore into etcd is refused by nodes and replaced by t
 }
 
 TEST_CASE("the etcd mark of an unfinished restore keeps its format") {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/store-restoring.etcd-mark"};
+  std::ifstream file{source_path("tests/store/golden/store-restoring.etcd-mark")};
   const std::string golden{std::istreambuf_iterator<char>{file}, {}};
   CHECK(encode_etcd_mark({etcd_restoring_format, "1234"}) == golden);
   // This is the only check that earlier releases make.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // TCP listeners behind HAProxy, with the manual's configuration.
 #include "eventually.hpp"
+#include "folders.hpp"
 #include "ports.hpp"
 #include "scratch.hpp"
 #include "servers.hpp"
@@ -24,7 +25,7 @@ namespace {
 /// The proxy connects from 127.0.0.2, so that its address differs from the client's.
 std::string haproxy_configuration(const std::string& front, const std::string& back,
                                   const std::string& server_options) {
-  std::ifstream page{COPPICE_SOURCE_DIR "/docs/concepts/tcp-network.md"};
+  std::ifstream page{source_path("docs/concepts/tcp-network.md")};
   std::string text{std::istreambuf_iterator<char>{page}, {}};
   text = text.substr(text.find("listen devices"));
   text.erase(text.find("```"));

@@ -10,6 +10,7 @@
 #include <set>
 
 #include "engine_tools.hpp"
+#include "folders.hpp"
 
 namespace {
 
@@ -35,12 +36,12 @@ class stopped_cluster {
     // command, and this process adopts it. A sanitizer's quarantine would count as well.
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     const auto start = std::chrono::steady_clock::now();
-    const pid_t child = std::stoi(
-        servers::said_by("cd " + file("") +
-                         "; export COPPICE_RUNTIME_DIR=run "
-                         "ASAN_OPTIONS=$ASAN_OPTIONS:quarantine_size_mb=1; " COPPICE_BUILD_DIR
-                         "/runtime/coppice store " +
-                         verb + ' ' + backup + " >output 2>&1 & exec echo $!"));
+    const pid_t child =
+        std::stoi(servers::said_by("cd " + file("") +
+                                   "; export COPPICE_RUNTIME_DIR=run "
+                                   "ASAN_OPTIONS=$ASAN_OPTIONS:quarantine_size_mb=1; " +
+                                   build_path("runtime/coppice") + " store " + verb + ' ' + backup +
+                                   " >output 2>&1 & exec echo $!"));
     int status = 0;
     rusage usage{};
     const pid_t ended = ::wait4(child, &status, 0, &usage);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // `require_standby`: what a primary must not answer without a standby's confirmation.
+#include "folders.hpp"
 #include "postgresql_tools.hpp"
 
 #include <functional>
@@ -178,8 +179,8 @@ TEST_CASE("require_standby names the one privilege that an ordinary role lacks")
   to.url += "&user=coppice";
   check_fails(open_servers(to), "GRANT pg_read_all_stats");
 
-  both.sql(servers::said_by("grep '^GRANT pg_read' " COPPICE_SOURCE_DIR
-                            "/docs/operating/postgresql.md"));
+  both.sql(
+      servers::said_by("grep '^GRANT pg_read' " + source_path("docs/operating/postgresql.md")));
 
   restore(to, {{"restored", "1"}});
   CHECK(must(must(read_postgresql_snapshot(to))->next()).size() == 1);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The PostgreSQL engine as one client among others: backends, poolers, privileges and passwords.
+#include "folders.hpp"
 #include "postgresql_tools.hpp"
 
 #include <future>
@@ -117,8 +118,8 @@ TEST_CASE("the documented PostgreSQL privileges suffice for nodes, backup and re
   to.url += "&user=coppice";
   check_fails(open_servers(to), "privileges to GRANT");
 
-  one.sql(servers::said_by("sed -n '/^CREATE TABLE coppice_records/,/^```/p' " COPPICE_SOURCE_DIR
-                           "/docs/operating/postgresql.md | sed '$d'"));
+  one.sql(servers::said_by("sed -n '/^CREATE TABLE coppice_records/,/^```/p' " +
+                           source_path("docs/operating/postgresql.md") + " | sed '$d'"));
 
   restore(to, {{"a", "1"}});
   CHECK(must(put(*opened(to), {"b", 0, "2", false, {{"a", ""}}})) != 0);
@@ -128,9 +129,8 @@ TEST_CASE("the documented PostgreSQL privileges suffice for nodes, backup and re
 TEST_CASE("the documented psql restore keeps the PostgreSQL tables if the dump is missing") {
   const servers::postgresql one;
   restore(options_of(one), {{"a", "1"}});
-  const std::string arguments =
-      servers::said_by(R"(sed -n 's/^psql \(.*\) $STORE$/\1/p' )" COPPICE_SOURCE_DIR
-                       "/docs/operating/postgresql.md");
+  const std::string arguments = servers::said_by(R"(sed -n 's/^psql \(.*\) $STORE$/\1/p' )" +
+                                                 source_path("docs/operating/postgresql.md"));
   REQUIRE_FALSE(arguments.empty());
 
   const std::string output = one.run("psql", arguments + " 2>&1 || echo failed");

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "folders.hpp"
 #include "postgresql_tools.hpp"
 
 using namespace postgresql_tools;
@@ -49,8 +50,8 @@ TEST_CASE("a node creates no store beside one that its search_path does not show
   opened(other);
   check_fails(open_servers(to), refusal);
 
-  one.sql(servers::said_by("sed -n '/^COMMENT ON SCHEMA/s/staging/public/p' " COPPICE_SOURCE_DIR
-                           "/docs/operating/postgresql.md"));
+  one.sql(servers::said_by("sed -n '/^COMMENT ON SCHEMA/s/staging/public/p' " +
+                           source_path("docs/operating/postgresql.md")));
   CHECK(must(opened(to)->read({"a"})).version == 0);
   to.id.clear();
   opened(to);

@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "folders.hpp"
 #include "postgresql_tools.hpp"
 #include "server_user.hpp"
 
@@ -19,7 +20,7 @@ void await_refusal(const server_user& node) {
 
 /// The statement in the runbook, for the cluster of these tests.
 std::string acceptance_statement() {
-  std::ifstream page{COPPICE_SOURCE_DIR "/docs/operating/postgresql.md"};
+  std::ifstream page{source_path("docs/operating/postgresql.md")};
   for (std::string line; std::getline(page, line);)
     if (const auto name = line.find("hits/accept-timeline"); name != std::string::npos) {
       line.replace(name, 4, "shop");

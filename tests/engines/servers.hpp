@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "eventually.hpp"
+#include "folders.hpp"
 #include "ports.hpp"
 
 /// Real servers, each a process of the test's own on a free port of 127.0.0.1, in a folder of its
@@ -80,7 +81,7 @@ inline void make_certificates(const folder& here) {
 
 /// The path prefix of a package's files, which may differ between packages. See cmake/unpacked.sh.
 inline std::string root_of(const std::string& package, const std::string& program) {
-  return said_by("'" COPPICE_SOURCE_DIR "/cmake/unpacked.sh' '" COPPICE_BUILD_DIR "/servers' '" +
+  return said_by("'" + source_path("cmake/unpacked.sh") + "' '" + build_path("servers") + "' '" +
                  program + "' " + package);
 }
 

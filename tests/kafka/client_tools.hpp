@@ -19,6 +19,7 @@
 #include <set>
 
 #include "eventually.hpp"
+#include "folders.hpp"
 #include "skip.hpp"
 
 /// Drives the Kafka engine directly, against the mock cluster or the one in KAFKA_BOOTSTRAP.
@@ -63,10 +64,12 @@ class cluster {
     ::posix_spawn_file_actions_init(&files);
     for (const int stream : {STDIN_FILENO, STDOUT_FILENO})
       ::posix_spawn_file_actions_adddup2(&files, ends[1], stream);
-    char program[] = KAFKA_MOCK, real[] = "--real";
-    char* const arguments[] = {program, real_bootstrap() ? real : nullptr, real_bootstrap(),
+    std::string program = build_path("tests/kafka/kafka_mock");
+    char real[] = "--real";
+    char* const arguments[] = {program.data(), real_bootstrap() ? real : nullptr, real_bootstrap(),
                                nullptr};
-    const int failure = ::posix_spawn(&process_, program, &files, nullptr, arguments, environ);
+    const int failure =
+        ::posix_spawn(&process_, program.c_str(), &files, nullptr, arguments, environ);
     ::posix_spawn_file_actions_destroy(&files);
     ::close(ends[1]);
     REQUIRE(failure == 0);

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # Rules that no compiler run of ours would notice. The tests with the label `lint` need git or
-# clang-tidy, so `./dev lint` runs them instead of `./dev test`.
+# clang-tidy, or test the tools of CI, so `./dev lint` runs them instead of `./dev test`.
 
 # upward_include LAYER ABOVE: with exactly the include directories that LAYER is compiled with, a
 # header of ABOVE is not found.
@@ -100,4 +100,17 @@ add_test(NAME layout.empty_and_skipped_runs_do_not_pass
 set_tests_properties(layout.empty_and_skipped_runs_do_not_pass PROPERTIES LABELS layout)
 
 add_test(NAME layout.check_status COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_status.sh)
-set_tests_properties(layout.check_status PROPERTIES LABELS lint)
+add_test(NAME layout.ci_phases COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/ci_phases.sh)
+set_tests_properties(layout.check_status layout.ci_phases PROPERTIES LABELS lint)
+
+foreach(compiler clang++ g++)
+  string(REPLACE "++" "xx" name layout.compiler_cache_${compiler})
+  add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/compiler_cache.sh ${compiler})
+  set_tests_properties(${name} PROPERTIES LABELS lint SKIP_RETURN_CODE 77)
+endforeach()
+if(CMAKE_EXPORT_COMPILE_COMMANDS)
+  add_test(NAME layout.relative_commands
+           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/relative_commands.py ${PROJECT_SOURCE_DIR}
+                   ${PROJECT_BINARY_DIR})
+  set_tests_properties(layout.relative_commands PROPERTIES LABELS lint)
+endif()

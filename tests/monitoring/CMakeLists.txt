@@ -28,7 +28,8 @@ set_property(TEST monitoring.rules_test APPEND PROPERTY LABELS tools)
 uses_threads(test_monitoring monitoring.http_metrics_test monitoring.store_metrics_test)
 if(COPPICE_EXAMPLES)
   set_property(TEST monitoring.node_metrics_test APPEND PROPERTY LABELS long)
-  cluster_tests(monitoring.node_metrics_test)
+  real_time_tests(monitoring.node_metrics_test)
+  process_tests(monitoring.node_metrics_test)
 endif()
 
 add_test(NAME install.alerts
@@ -48,4 +49,5 @@ if(COPPICE_EXAMPLES)
                    ${CMAKE_CURRENT_SOURCE_DIR}/prometheus_test.sh ${PROJECT_BINARY_DIR})
   set_tests_properties(smoke.prometheus PROPERTIES
                        TIMEOUT 600 LABELS "servers;smoke" FIXTURES_REQUIRED monitored_cluster)
+  process_tests(smoke.prometheus)
 endif()

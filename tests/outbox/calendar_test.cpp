@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include "bank.hpp"
+#include "folders.hpp"
 
 #include <coppice/runtime/durable/calendar_private.hpp>
 #include <coppice/runtime/durable/missing_zones_private.hpp>
@@ -43,7 +44,7 @@ class own_zones {
 }  // namespace
 
 TEST_CASE("cron times agree with cronsim, also when clocks change") {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/outbox/cron_times.txt"};
+  std::ifstream file{source_path("tests/outbox/cron_times.txt")};
   int cases = 0;
   for (std::string cron, rest; std::getline(file, cron, ';') && std::getline(file, rest); ++cases) {
     std::istringstream words{rest};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Messages that one build has stored, and that a build with other events or keys finds.
+#include "folders.hpp"
 #include "shop.hpp"
 
 #include <coppice/actors/detail/core.hpp>
@@ -388,7 +389,7 @@ TEST_CASE("messages wait while the queue's node and the consumer's node disagree
 }
 
 TEST_CASE("the stored names of events keep their format and their meaning") {
-  const std::string golden = COPPICE_SOURCE_DIR "/tests/store/golden/named-rows.txt";
+  const std::string golden = source_path("tests/store/golden/named-rows.txt");
   const queue_spec lasting{.id = "refunds", .retry = quick, .life = 24h * 3'650};
   upgrade s;
   if (const char* const again = ::secure_getenv("COPPICE_REGENERATE"); again && *again == '1') {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Which requests with one idempotency key are equal, within one build and between two.
 #include "bank.hpp"
+#include "folders.hpp"
 
 #include <coppice/runtime/durable/fingerprint_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
@@ -110,7 +111,7 @@ bool fails_with(const result<R>& outcome, errc code, std::string_view part) {
 }
 
 std::string golden_key_row(std::string_view wanted) {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/idempotency-schema-rows.txt"};
+  std::ifstream file{source_path("tests/store/golden/idempotency-schema-rows.txt")};
   std::string name, digits, bytes;
   while (file >> name >> digits && name != wanted) digits.clear();
   for (std::size_t i = 0; i < digits.size(); i += 2)

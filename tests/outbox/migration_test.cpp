@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Builds with different versions take turns on one store, whose catalog follows them.
+#include "folders.hpp"
 #include "shop.hpp"
 
 #include <coppice/runtime/catalog/deployment_check_private.hpp>
@@ -191,7 +192,7 @@ TEST_CASE("states, replies, reminders and messages are upgraded, and then need n
 }
 
 TEST_CASE("stored versions and the catalog keep their format, and the previous build reads them") {
-  const std::string golden = COPPICE_SOURCE_DIR "/tests/store/golden/versioned-rows.txt";
+  const std::string golden = source_path("tests/store/golden/versioned-rows.txt");
   if (const char* const again = ::secure_getenv("COPPICE_REGENERATE"); again && *again == '1') {
     purses s;
     REQUIRE(touch_with<with_errors>(s));

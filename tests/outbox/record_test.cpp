@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Every later build reads the rows of the outbox, reminders, subscriptions and idempotency keys.
 #include "bank.hpp"
+#include "folders.hpp"
 
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/failure_kind.hpp>
@@ -46,7 +47,7 @@ struct golden_site : site {
   ref<draw> dispensers;
 };
 
-const char* const outbox_golden = COPPICE_SOURCE_DIR "/tests/store/golden/store-5.db";
+const std::string outbox_golden = source_path("tests/store/golden/store-5.db");
 
 void write_golden_file() {
   golden_site s;
@@ -128,7 +129,7 @@ TEST_CASE("a failed reply in a record is its code and text, followed by its kind
 }
 
 TEST_CASE("the stored reply for an idempotency key is read with and without a failure kind") {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/idempotency-rows.txt"};
+  std::ifstream file{source_path("tests/store/golden/idempotency-rows.txt")};
   constexpr auto low_memory = static_cast<failure_kind>(detail::cause_kind::low_memory);
   for (const failure_kind kind : {failure_kind::unspecified, failure_kind::conflict, low_memory}) {
     std::string name, digits, bytes;
@@ -145,7 +146,7 @@ TEST_CASE("the stored reply for an idempotency key is read with and without a fa
 
 TEST_CASE("a reminder's entry in a record ends with the hash of its event's schema") {
   std::string golden;
-  std::ifstream{COPPICE_SOURCE_DIR "/tests/store/golden/reminder-schema-entry.txt"} >> golden;
+  std::ifstream{source_path("tests/store/golden/reminder-schema-entry.txt")} >> golden;
   detail::dedup_table table;
   table.outbox = {5, {{"r", {1'000, 5, 7, "0123abcd"}}}};
   std::vector<std::byte> bytes;

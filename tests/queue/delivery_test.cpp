@@ -3,6 +3,7 @@
 // once, and waiting for the consumer is no attempt.
 #include "queue_stage.hpp"
 
+#include "folders.hpp"
 #include "scratch.hpp"
 
 #include <coppice/runtime/single/single.hpp>
@@ -153,7 +154,7 @@ TEST_CASE("a dead letter that was applied after its timeout is not applied again
 
 // The file has field names, a delivery log, the origin of a dead letter, sizes and a release note.
 TEST_CASE("what the first build with delivery logs has stored is understood") {
-  const std::string golden = COPPICE_SOURCE_DIR "/tests/store/golden/store-4.db";
+  const std::string golden = source_path("tests/store/golden/store-4.db");
   const queue_spec spec{.retry = one_attempt, .each = 1s, .most = 64};
   const tools::scratch folder;
   std::filesystem::copy_file(golden, folder.path / "copy.db");

@@ -8,6 +8,7 @@
 #include <fstream>
 #include <map>
 
+#include "folders.hpp"
 #include "memory_topic.hpp"
 #include "queue_stage.hpp"
 #include "trace/spans.hpp"
@@ -358,7 +359,7 @@ TEST_CASE("after a restore, the records that were waiting at the backup are deli
 
 TEST_CASE("a stored row that has only a stream's first offset makes the next owner begin there") {
   topic_stage s;
-  load_golden(s, COPPICE_SOURCE_DIR "/tests/store/golden/stream-start-row.txt");
+  load_golden(s, source_path("tests/store/golden/stream-start-row.txt"));
   s.produce({"a0", "a1", "a2"});
   s.topic.partitions[0].committed = 3;
   s.start();
@@ -505,7 +506,7 @@ TEST_CASE("a trace continues through a partitioned broker and the store") {
 }
 
 TEST_CASE("the stored rows of a stream keep their format and their meaning") {
-  const std::string golden = COPPICE_SOURCE_DIR "/tests/store/golden/stream-rows.txt";
+  const std::string golden = source_path("tests/store/golden/stream-rows.txt");
   topic_stage s;
   if (const char* const again = ::secure_getenv("COPPICE_REGENERATE"); again && *again == '1') {
     s.start({.retry = {100ms, 100ms, 1}});

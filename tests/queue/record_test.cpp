@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What a queue writes is read by every later build.
 #include "durable_stage.hpp"
+#include "folders.hpp"
 
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
@@ -36,7 +37,7 @@ class worker : public actor<job> {
   bool fails_;
 };
 
-const std::string golden = COPPICE_SOURCE_DIR "/tests/store/golden/store-3.db";
+const std::string golden = source_path("tests/store/golden/store-3.db");
 
 }  // namespace
 

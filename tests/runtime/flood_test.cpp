@@ -9,6 +9,8 @@
 #include <fstream>
 #include <thread>
 
+#include "sanitizer.hpp"
+
 using namespace coppice;
 using namespace std::chrono_literals;
 
@@ -30,11 +32,8 @@ std::uint64_t resident_bytes() {
   return resident * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
 }
 
-#if defined(UNDER_ADDRESS_SANITIZER)
-constexpr std::uint64_t permitted = 512ull << 20;  // freed memory is kept in quarantine
-#else
-constexpr std::uint64_t permitted = 64ull << 20;
-#endif
+// AddressSanitizer keeps freed memory in quarantine.
+const std::uint64_t permitted = (under_address_sanitizer() ? 512ULL : 64ULL) << 20;
 
 }  // namespace
 

@@ -13,6 +13,7 @@
 #include <memory>
 #include <string>
 
+#include "folders.hpp"
 #include "ports.hpp"
 #include "scratch.hpp"
 
@@ -100,8 +101,8 @@ TEST_CASE("a node shows what its actors count, and its process, as Prometheus wa
   CHECK(since < 3'600);
 
   std::ofstream{scratch.path / "metrics"} << text;
-  const std::string check = "'" COPPICE_SOURCE_DIR "/tests/runtime/promtool.sh' '" COPPICE_BUILD_DIR
-                            "/promtool' check metrics <" +
+  const std::string check = "'" + source_path("tests/runtime/promtool.sh") + "' '" +
+                            build_path("promtool") + "' check metrics <" +
                             (scratch.path / "metrics").string() + " >" +
                             (scratch.path / "said").string() + " 2>&1";
   CHECK(std::system(check.c_str()) == 0);

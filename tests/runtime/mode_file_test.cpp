@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "folders.hpp"
 #include "scratch.hpp"
 
 using namespace coppice;
@@ -21,7 +22,7 @@ using override_list = std::vector<detail::mode_override>;
 
 TEST_CASE("the mode file of format 1 is read, and written with the same bytes") {
   const std::string golden =
-      wire::read_whole(COPPICE_SOURCE_DIR "/tests/runtime/golden/overrides-1.modes").value();
+      wire::read_whole(source_path("tests/runtime/golden/overrides-1.modes")).value();
   const override_list expected{{"007", mode_setting::automatic, 1'798'237'221'000'002},
                                {"basic", mode_setting::on, 1'798'237'221'000'000},
                                {"no-mail", mode_setting::off, 1'798'237'221'000'001}};

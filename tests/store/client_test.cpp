@@ -20,6 +20,7 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 
+#include "folders.hpp"
 #include "scratch.hpp"
 
 using namespace std::chrono_literals;
@@ -108,7 +109,7 @@ struct scripted_store {
 
 /// The frames in tests/store/golden/welcome.txt, by name.
 std::map<std::string, std::string> golden_frames() {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/welcome.txt"};
+  std::ifstream file{source_path("tests/store/golden/welcome.txt")};
   std::map<std::string, std::string> frames;
   for (std::string name, hex; file >> name >> hex;)
     for (std::size_t i = 0; i < hex.size(); i += 2)

@@ -18,6 +18,7 @@
 #include <fstream>
 #include <thread>
 
+#include "folders.hpp"
 #include "private_disk.hpp"
 #include "process.hpp"
 #include "skip.hpp"
@@ -56,7 +57,7 @@ struct test_file {
 
   void copy_golden(int number) const {
     for (const char* suffix : {"", "-wal"}) fs::remove(path() + suffix);
-    fs::copy_file(COPPICE_SOURCE_DIR "/tests/store/golden/store-" + std::to_string(number) + ".db",
+    fs::copy_file(source_path("tests/store/golden/store-" + std::to_string(number) + ".db"),
                   path());
   }
   /// A file of the first layout, with this many additional records of 10 kB.

@@ -10,6 +10,7 @@
 #include <random>
 
 #include "faulty_disk.hpp"
+#include "folders.hpp"
 
 namespace {
 
@@ -176,7 +177,7 @@ TEST_CASE_FIXTURE(modelled_store, "a backup of a running store has format 1 and 
 }
 
 TEST_CASE_FIXTURE(modelled_store, "the golden log is replayed, and a damaged one is refused") {
-  std::filesystem::copy_file(COPPICE_SOURCE_DIR "/tests/store/golden/store-7.db", crashed);
+  std::filesystem::copy_file(source_path("tests/store/golden/store-7.db"), crashed);
   file = sqlite_file::open(crashed, 0ms).value();
   CHECK((as_map(file->read(everything()).value().rows) == contents{{"changed", "new"},
                                                                    {"direct", "new"},

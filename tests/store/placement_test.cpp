@@ -14,6 +14,8 @@
 #include <string>
 #include <vector>
 
+#include "folders.hpp"
+
 using namespace coppice::store;
 
 namespace {
@@ -42,7 +44,7 @@ int intervals_until_silent(silence_detector& detector) {
 }  // namespace
 
 TEST_CASE("keys stay on the shards that the golden file lists") {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/placement.txt"};
+  std::ifstream file{source_path("tests/store/golden/placement.txt")};
   int keys = 0;
   for (std::string key; file >> key; ++keys)
     for (const std::size_t count : {2U, 3U, 4U, 16U}) {

@@ -3,6 +3,7 @@
 // other. A line is never changed: when a call or an answer grows, at its end, a line is appended.
 #include <coppice/actors/codec/codec.hpp>
 
+#include "folders.hpp"
 #include "stage.hpp"
 
 #include <doctest/doctest.h>
@@ -55,7 +56,7 @@ struct line {
 };
 std::vector<line> golden() {
   std::vector<line> all;
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/supervision/golden/calls.txt"};
+  std::ifstream file{source_path("tests/supervision/golden/calls.txt")};
   for (std::string text; std::getline(file, text);) {
     if (text.empty() || text[0] == '#') continue;
     std::istringstream words{text};

@@ -7,6 +7,8 @@
 #include <cstdlib>
 #include <fstream>
 
+#include "folders.hpp"
+
 /// Files in tests/store/golden with a key and a value on each line, both in hexadecimal.
 namespace golden_rows {
 
@@ -15,7 +17,7 @@ inline bool is_regenerating() {
   return again && *again == '1';
 }
 inline std::string path_of(const std::string& name) {
-  return COPPICE_SOURCE_DIR "/tests/store/golden/" + name;
+  return source_path("tests/store/golden/" + name);
 }
 
 inline void save(const coppice::store::table& from, const std::string& name,

@@ -21,7 +21,6 @@ target_link_libraries(test_thread_sample PRIVATE coppice_runtime_core)
 target_sources(test_unsigned_char PRIVATE char_keys_test.cpp)
 target_include_directories(test_unsigned_char PRIVATE ${PROJECT_SOURCE_DIR}/tests/support)
 target_link_libraries(test_unsigned_char PRIVATE coppice_runtime_testing)
-target_compile_definitions(test_unsigned_char PRIVATE COPPICE_SOURCE_DIR="${PROJECT_SOURCE_DIR}")
 target_compile_options(test_unsigned_char PRIVATE -funsigned-char)
 add_dependencies(deterministic_tests test_unsigned_char)
 

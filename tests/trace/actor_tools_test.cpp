@@ -27,6 +27,8 @@
 #include <utility>
 #include <vector>
 
+#include "folders.hpp"
+
 namespace actor_tools {
 
 using namespace coppice;
@@ -310,7 +312,7 @@ TEST_CASE_FIXTURE(
 
 TEST_CASE("a label is appended to the crash file of release 0.5") {
   const auto golden = [](const std::string& name) {
-    std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/" + name, std::ios::binary};
+    std::ifstream file{source_path("tests/store/golden/" + name), std::ios::binary};
     return std::string{std::istreambuf_iterator<char>{file}, {}};
   };
   auto reports = coppice::detail::parse_crash_file(golden("shop.alpha.crashes")).value();

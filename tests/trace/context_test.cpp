@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include "folders.hpp"
 #include "spans.hpp"
 
 #include <coppice/actors/detail/hex_private.hpp>
@@ -54,7 +55,7 @@ TEST_CASE("the binary form of a context is fixed, and may grow") {
 }
 
 TEST_CASE("the stored form of a deferral tag is fixed, and release 0.3 accepts it") {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/deferral-tag.txt"};
+  std::ifstream file{source_path("tests/store/golden/deferral-tag.txt")};
   std::string golden, digits;
   REQUIRE(static_cast<bool>(file >> golden >> golden));
   const trace_context context{.deferral = {0xab, 0xcd, 0xef, true}};

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Traces through durable actors, the outbox, queues and topics.
+#include "folders.hpp"
 #include "outbox/bank.hpp"
 #include "spans.hpp"
 
@@ -148,7 +149,7 @@ TEST_CASE("coppice_queue_delay_seconds has the first delivery, to the millisecon
 }
 
 TEST_CASE("every later build reads the stored form of a trace context") {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/store/golden/traced-rows.txt"};
+  std::ifstream file{source_path("tests/store/golden/traced-rows.txt")};
   std::string block, outbox;
   REQUIRE(static_cast<bool>(file >> block >> block >> outbox >> outbox));
   const auto bytes_of = [](const std::string& digits) {

@@ -10,6 +10,8 @@
 #include <string_view>
 #include <vector>
 
+#include "folders.hpp"
+
 /// golden/messages.txt: what nodes of the first release send each other, in hexadecimal digits. A
 /// line is `what name bytes`; one that begins with `-` opens a section.
 namespace golden {
@@ -63,7 +65,7 @@ inline lines without_sentences(lines all) {
 /// The lines of a part of the file: from the section that begins so to the next of another part.
 /// Sections of one part begin with the same word.
 inline lines part(std::string_view word) {
-  std::ifstream file{COPPICE_SOURCE_DIR "/tests/wire/golden/messages.txt"};
+  std::ifstream file{source_path("tests/wire/golden/messages.txt")};
   lines found;
   bool inside = false;
   for (std::string line; std::getline(file, line);) {
@@ -82,7 +84,7 @@ inline std::string text(const lines& all) {
 
 /// Kept beside the build, from where lines that have been added on purpose can be taken.
 inline void keep(std::string_view word, const lines& all) {
-  std::ofstream file{COPPICE_BUILD_DIR "/messages_" + std::string{word} + ".txt"};
+  std::ofstream file{build_path("messages_" + std::string{word} + ".txt")};
   for (const std::string& line : all) file << line << '\n';
 }
 

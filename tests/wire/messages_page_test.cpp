@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The messages whose bytes docs/internals/wire.md shows are those that are written.
+#include "folders.hpp"
 #include "two_nodes.hpp"
 
 #include <coppice/actors/failure_kind.hpp>
@@ -50,7 +51,7 @@ std::string hex(const bytes& all) {
 
 /// The bytes of a block of the page: on each line, what is before two spaces.
 std::string shown(std::string_view name) {
-  std::ifstream page{COPPICE_SOURCE_DIR "/docs/internals/wire.md"};
+  std::ifstream page{source_path("docs/internals/wire.md")};
   std::string found, line;
   while (std::getline(page, line) && line != "<!-- bytes of " + std::string{name} + " -->")
     continue;

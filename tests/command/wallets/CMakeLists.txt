@@ -7,4 +7,5 @@ add_test(NAME runbooks.wallets
          COMMAND ${PROJECT_SOURCE_DIR}/tests/runbooks/run.sh
                  ${CMAKE_CURRENT_SOURCE_DIR}/commands.md ${PROJECT_BINARY_DIR})
 set_tests_properties(runbooks.wallets PROPERTIES TIMEOUT 600 LABELS runbooks)
-cluster_tests(runbooks.wallets)
+real_time_tests(runbooks.wallets)
+process_tests(runbooks.wallets)

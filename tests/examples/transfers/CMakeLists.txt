@@ -27,4 +27,5 @@ add_test(NAME smoke.shards
          COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/../shard_faults.py ${PROJECT_BINARY_DIR}
                  --only smoke)
 set_tests_properties(smoke.shards PROPERTIES
-                     TIMEOUT 900 LABELS "servers;smoke" FIXTURES_REQUIRED transfers_service COST 100)
+                     TIMEOUT 900 LABELS "servers;smoke;processes" FIXTURES_REQUIRED transfers_service
+                     PROCESSORS 2 COST 100)
