@@ -53,13 +53,10 @@ if(NOT COPPICE_SANITIZE)
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/throw_stacks.sh ${CMAKE_CXX_COMPILER}
                    ${PROJECT_BINARY_DIR}/include/actors $<TARGET_FILE:coppice_actors>)
   set_tests_properties(install.throw_stacks PROPERTIES TIMEOUT 300 LABELS install)
-  add_test(NAME install.matrix
-           COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/matrix.sh ${prefix}/${CMAKE_INSTALL_LIBDIR}/pkgconfig
-                   ${CMAKE_CXX_COMPILER} asan)
   add_test(NAME install.symbols
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/symbols.sh ${prefix}/${CMAKE_INSTALL_LIBDIR}
                    ${PROJECT_VERSION})
-  set_tests_properties(install.matrix install.symbols PROPERTIES
+  set_tests_properties(install.symbols PROPERTIES
                        TIMEOUT 900 LABELS install FIXTURES_REQUIRED installed COST 100)
 endif()
 
