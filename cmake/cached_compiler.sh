@@ -7,7 +7,6 @@
 # unity files, and for the name of a precompiled header.
 here=${0%/*}
 root=${here%/*}
-command -v ccache >/dev/null || exec "$here/fast_allocator.sh" "$@"
 
 export CCACHE_BASEDIR=$root CCACHE_NOHASHDIR=1
 export CCACHE_DEPEND=1  # a miss does not also run the preprocessor
@@ -31,7 +30,7 @@ precompile() {  # precompile COMPILER ARGUMENT...
   mapfile -t inputs < <(inputs_in "$dependencies")
   [ ${#inputs[@]} -gt 0 ] && hashes=$(sha256sum -- "${inputs[@]}") || exit 0
   # The hashes do not describe the header if an input has changed since the compiler started.
-  [ -z "$(find -L "${inputs[@]}" -newer "$output.started" -print -quit)" ] || exit 0
+  [ -z "$(find -L "${inputs[@]}" -cnewer "$output.started" -print -quit)" ] || exit 0
   text=$(printf '%s\n' "$@" "$hashes")
   text=${text//"$PWD/"/BUILD/}  # so that presets with the same options share objects too
   sha256sum <<<"${text//"$root/"/SOURCE/}" >"$output.sum"
@@ -56,6 +55,7 @@ for argument; do
   previous=$argument
 done
 [[ $output != *.[pg]ch ]] || precompile "$@"
+command -v ccache >/dev/null || exec "$here/fast_allocator.sh" "$@"
 
 arguments=()
 for argument; do

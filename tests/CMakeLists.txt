@@ -101,6 +101,7 @@ foreach(source IN LISTS simulation_sources)
   endif()
 endforeach()
 target_include_directories(simulator PRIVATE simulation)
+coppice_track_hidden_headers(simulator simulation . support)
 target_compile_options(simulator PRIVATE -O1)
 set_target_properties(simulator PROPERTIES EXCLUDE_FROM_ALL ON)
 

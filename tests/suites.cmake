@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # How a folder of doctest files becomes programs and ctest tests.
 
+include(hidden_headers)
+
 # These tests cannot run under ThreadSanitizer. The first four files say why. The others use
 # librdkafka, whose C11 threads the sanitizer does not intercept, and in which it crashes.
 set(skipped_under_tsan actors.interop_test actors.caf_page_test actors.printer_test
@@ -68,6 +70,7 @@ function(coppice_tests layer headers)
     if(NOT TARGET ${program})
       test_program(${program} ${headers} ${arg_LINKS})
       target_include_directories(${program} PRIVATE ${arg_INCLUDES})
+      coppice_track_hidden_headers(${program} ${layer} ${arg_INCLUDES} . support)
       add_dependencies(${layer}_tests ${program})
     endif()
     target_sources(${program} PRIVATE ${source})

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # compiler_cache.sh COMPILER: with cmake/cached_compiler.sh, a second checkout reuses all objects of
-# the first, and no change of an input leaves a stale object.
+# the first, and none of the changes below leaves a stale object.
 #
 # The sample has a plain source, a unity file, and a unity file with a precompiled header. As in
 # Coppice, its headers are found through a link in the build folder.
@@ -23,18 +23,21 @@ configure() {  # configure CMAKE-ARGUMENT...
 }
 enter_new_checkout() {  # enter_new_checkout NAME
   mkdir -p "$scratch/$1"/{cmake,headers} && cd "$scratch/$1" || exit 1
-  cp "$cmake_folder"/{cached_compiler.sh,fast_allocator.sh,precompiled_headers.cmake} cmake/
+  cp "$cmake_folder"/{cached_compiler.sh,fast_allocator.sh,{precompiled,hidden}_headers.cmake} cmake/
   cat >CMakeLists.txt <<'END'
 cmake_minimum_required(VERSION 3.25)
 project(sample CXX)
 set(COPPICE_TESTS ON)
 include(cmake/precompiled_headers.cmake)
+include(cmake/hidden_headers.cmake)
 file(MAKE_DIRECTORY ${PROJECT_BINARY_DIR}/include)
 file(CREATE_LINK ${PROJECT_SOURCE_DIR}/headers ${PROJECT_BINARY_DIR}/include/sample SYMBOLIC)
 include_directories(${PROJECT_BINARY_DIR}/include)
 add_compile_options(-Werror -DOPTION=${OPTION})
 coppice_header_set(common LIBRARY <sample/outer.hpp> OPTIONS ${HEADER_OPTION} ALSO_GCC)
 add_library(unity OBJECT unity.cpp)
+target_include_directories(unity PRIVATE headers)
+coppice_track_hidden_headers(unity . headers)
 add_library(precompiled OBJECT precompiled.cpp)
 set_target_properties(unity precompiled PROPERTIES UNITY_BUILD ON)
 coppice_use_headers(common precompiled)
@@ -46,7 +49,7 @@ END
   printf '%s\n' '#pragma once' '#include <sample/inner.hpp>' \
     'constexpr int outer = inner * 100 + OPTION;' >headers/outer.hpp
   echo 'int precompiled() { return outer; }' >precompiled.cpp
-  printf '%s\n' '#include <sample/plain.hpp>' 'int unity() { return 10 + plain; }' >unity.cpp
+  printf '%s\n' '#include "plain.hpp"' 'int unity() { return 10 + plain; }' >unity.cpp
   printf '%s\n' '#include <cstdio>' 'int unity(), precompiled();' \
     'int main() { std::printf("%d %d %d", OPTION, unity(), precompiled()); }' >main.cpp
   configure -DOPTION=1
@@ -78,7 +81,7 @@ expect "a second build folder" '1 11 101' ''
 # While the first checkout exists, an object that refers to its files would look up to date.
 enter_new_checkout 'deeper/with a space'
 expect "a second checkout" '1 11 101' ''
-ninja -C "$build" -n | grep -q 'no work to do' || { echo "a second build has work" && wrong=1; }
+ninja -C "$build" | grep -q 'no work to do' || { echo "a second build has work" && wrong=1; }
 edit unity.cpp 10 20
 expect "a source of a unity file" '1 21 101' unity
 edit headers/plain.hpp '= 1' '= 2'
@@ -90,21 +93,30 @@ expect "an option" '2 22 202' 'main precompiled unity'
 configure -DHEADER_OPTION=-Wall
 expect "an option of the precompiled header alone" '2 22 202' precompiled
 
+edit headers/inner.hpp '= 2' '= 5'
+mkdir "$scratch/no_ccache" && find /usr/bin/ -mindepth 1 ! -name ccache -exec ln -st "$scratch/no_ccache" {} +
+PATH=$scratch/no_ccache ninja -C "$build" headers_common >/dev/null
+expect "a header that was precompiled without ccache" '2 22 502' precompiled
+
+enter_new_checkout hiding
+echo 'constexpr int plain = 3;' >plain.hpp
+expect "a new header that hides another" '1 13 101' unity
+
 enter_new_checkout changed
 edit headers/inner.hpp '= 1' '= 3'
 expect "a new checkout with another input of the precompiled header" '1 11 301' precompiled
 
-# This compiler changes an input after it has read it. The object that follows, which still has the
-# old value, must not be stored for the new input.
+# This compiler replaces an input with an older file after it has read it. The object that follows,
+# which still has the old value, must not be stored for the new input.
 cat >"$scratch/editing" <<END
 #!/bin/bash
 "$compiler" "\$@" || exit
-[[ \$* != *c++-header* || ! -e ../../edit_now ]] || { sleep 0.1 && sed -i 's/= 1/= 4/' ../../headers/inner.hpp; }
+[[ \$* != *c++-header* || ! -e ../../next ]] || { sleep 0.1 && mv ../../next ../../headers/inner.hpp; }
 END
 chmod +x "$scratch/editing"
 compiler=$scratch/editing
 enter_new_checkout edited_meanwhile
-touch edit_now
+sed 's/= 1/= 4/' headers/inner.hpp >next && touch -r headers/inner.hpp next
 ninja -C "$build" >/dev/null 2>&1
 enter_new_checkout after_that_edit
 edit headers/inner.hpp '= 1' '= 4'
