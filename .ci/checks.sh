@@ -259,7 +259,9 @@ record_overlapping() {  # record_overlapping PART...
   for part; do
     case $part in
       release:build | release:asan-build) builds+=("$part") ;;
-      release:package | release:consumers | release:tsan-build | release:debian13) compiling+=("$part") ;;
+      release:package | release:consumers | release:tsan-build) compiling+=("$part") ;;
+      # In the background, sudo could not ask for a password.
+      release:debian13) if [ "$(id -u)" -eq 0 ]; then compiling+=("$part"); else rest+=("$part"); fi ;;
       release:faults | release:servers | release:asan-processes) waiting+=("$part") ;;
       *) rest+=("$part") ;;
     esac
@@ -268,7 +270,8 @@ record_overlapping() {  # record_overlapping PART...
     record_parts "$@"
     return
   fi
-  packages browser docs systems  # now, because apt refuses to run twice at a time
+  # Now, because apt refuses to run twice at a time.
+  [[ " ${compiling[*]} " != *' release:debian13 '* ]] || need cmake/packages.sh systems
   record_parts "${builds[@]}"
   start compiling when_idle all_pass record_parts "${compiling[@]}"
   record_parts "${waiting[@]}"

@@ -2,6 +2,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # A copy of the checkout on a tmpfs, for builds that run beside real-time tests. On the disk, their
 # writes would delay the tests' commits. The compiler cache keeps the objects for later builds.
+# Sourced after running.sh and status.sh.
 
 memory_tree=''
 memory_tree_gib=12  # for the builds; the compilers and the tests need 4 GiB more
@@ -21,13 +22,16 @@ delete_abandoned_trees() {  # delete_abandoned_trees FOLDER
   done
 }
 
-# Fails if the machine has no suitable tmpfs. The copy is deleted when this script exits.
+# Fails if the machine has no suitable tmpfs. When this script exits, it ends its jobs and deletes
+# the copy.
 create_memory_tree() {
   local parent=${COPPICE_TMPFS:-/dev/shm} tree
   delete_abandoned_trees "$parent"
   if has_room_in_memory "$parent" && tree=$(mktemp -d "$parent/coppice-build.$$.XXXXXX"); then
     # shellcheck disable=SC2064 # $tree is local
-    trap "rm -rf $(printf %q "$tree")" EXIT
+    trap "end_descendants $BASHPID; rm -rf $(printf %q "$tree")" EXIT
+    # shellcheck disable=SC2034 # status.sh uses it
+    copied_commit=$(tested_commit)
     # Some tests run as another user. The last test fails on a tmpfs that is mounted with noexec.
     chmod 755 "$tree" && mkdir -p "$tree/build/tmp" &&
       git ls-files -z --cached --others --exclude-standard |

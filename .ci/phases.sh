@@ -73,6 +73,6 @@ Tests are named SUITE.FILE, as in supervision.restart_test. To list them: ctest 
 process_programs=(test_engines kafka_service kafka_mock transfers_service browser_service)
 # The long examples, the runbooks, the smoke tests and the browser tests. Their programs must exist.
 process_tests() {  # process_tests PRESET COUNT: runs COUNT tests at a time
-  need cmake/packages.sh browser docs &&
-    suite "$1" --parallel $((2 * $2)) --label-regex '^processes$' --fixture-exclude-setup .
+  need cmake/packages.sh browser docs  # only the browser tests depend on them
+  suite "$1" --parallel $((2 * $2)) --label-regex '^processes$' --fixture-exclude-setup .
 }

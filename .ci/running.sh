@@ -124,10 +124,18 @@ collect() {
   cat "build/jobs/$1.log"
   count_test $code "$(cat "build/jobs/$1.seconds" 2>/dev/null || echo 0)" "$1"
 }
+# Ends all processes that descend from one. Each is paused first, so that it starts no further one.
+end_descendants() {  # end_descendants PID
+  local child
+  for child in $(pgrep --parent "$1"); do
+    kill -s STOP "$child" 2>/dev/null || continue
+    end_descendants "$child"
+    kill -s TERM "$child" && kill -s CONT "$child"
+  done 2>/dev/null
+}
 # For `start`: the command gets only the processor time that nothing else wants.
 when_idle() {
-  # shellcheck disable=SC2034 # how long the command may have to wait, for its timeouts
-  idle_wait_seconds=3600
+  export COPPICE_IDLE_WAIT=3600  # the seconds that the command adds to its timeouts
   chrt --idle --pid 0 $BASHPID 2>/dev/null || renice -n 19 -p $BASHPID >/dev/null
   "$@"
 }

@@ -13,7 +13,7 @@ play_cases() {  # play_cases NAME FILTER COUNT FIRST
   # The limits only end a simulation that hangs.
   local limit=$((1200 + 5 * $3))
   env -u COPPICE_SEED COPPICE_SEEDS="$3" COPPICE_FIRST_SEED="$4" \
-    timeout --foreground $((limit + ${idle_wait_seconds:-0})) prlimit --cpu=$limit \
+    timeout --foreground $((limit + ${COPPICE_IDLE_WAIT:-0})) prlimit --cpu=$limit \
     cmake/fast_allocator.sh "build/$seeds_preset/tests/simulator" --source-file="*/$1.cpp" "$2" \
     >"$log" 2>&1
   code=$?

@@ -3,7 +3,8 @@
 # Which check has passed at which commit: sourced after running.sh.
 #
 # build/checks/NAME has the latest run of a check, as "RESULT COMMIT SECONDS SKIPPED". COMMIT ends
-# with "+" if the run saw uncommitted changes, or if HEAD moved meanwhile.
+# with "+" if the run saw uncommitted changes, or if HEAD moved meanwhile or since memory_tree.sh
+# copied the checkout.
 # shellcheck disable=SC2154 # the totals of running.sh
 
 tested_commit() {
@@ -20,7 +21,7 @@ recorded() {  # recorded NAME COMMAND...
   # An interrupted run must not leave the result of an earlier one.
   echo "unfinished $commit 0 0" >"$file"
   "${@:2}"
-  [ "$(tested_commit)" = "$commit" ] || commit=${commit%+}+
+  [[ $(tested_commit) == "$commit" && ${copied_commit:-$commit} == "$commit" ]] || commit=${commit%+}+
   [ "$passed" -gt "$passed_before" ] || result=skipped
   [ "$failed" -eq "$failed_before" ] || result=FAILED
   echo "$result $commit $((SECONDS - begin)) $((skipped - skipped_before))" >"$file"

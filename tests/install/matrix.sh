@@ -26,7 +26,7 @@ link() { "$compiler" "${flags[@]}" ${linker:+"$linker"} -o "$@"; }
 fail() { printf '%s\nFAILED: %s\n' "${output:-}" "$1" && exit 1; }
 run() {  # run EXIT-CODE COMMAND...: sets `output`
   local code=0
-  output=$(ulimit -c 0 && timeout 200 "${@:2}" 2>&1) || code=$?
+  output=$(ulimit -c 0 && timeout $((200 + ${COPPICE_IDLE_WAIT:-0})) "${@:2}" 2>&1) || code=$?
   [ "$code" = "$1" ] || fail "${*:2} exited with $code instead of $1"
 }
 prints() {

@@ -76,6 +76,8 @@ commit second
 shows "passed .* $first \(1 behind HEAD\)" "a later commit"
 recorded example step commit third
 shows 'passed .*, with uncommitted changes' "HEAD moves during the run"
+copied_commit=$(git rev-parse HEAD~) recorded example step true
+shows 'passed .*, with uncommitted changes' "HEAD has moved since the checkout was copied"
 echo text >notes
 recorded example step true
 shows 'passed .* \(HEAD\), with uncommitted changes' "a file is not committed"

@@ -16,7 +16,7 @@ wrong=0
 run() {  # run COMMAND...
   output=$(
     exec 2>&1
-    other_commands='' SECONDS=${elapsed:-0} COPPICE_TMPFS=$root/tmpfs
+    ci_process=$BASHPID other_commands='' SECONDS=${elapsed:-0} COPPICE_TMPFS=$root/tmpfs
     for part in running memory_tree report ci; do
       # shellcheck source=/dev/null
       . "$ci/$part.sh"
@@ -24,6 +24,7 @@ run() {  # run COMMAND...
     has_room_in_memory() { $has_tmpfs; }
     reference_compile() { echo 1; }
     recorded() { "${@:2}"; }
+    tested_commit() { :; }
     when_idle() { "$@"; }
     ci_phase() {
       local needed=${build_phase_of[$1]:-}
@@ -67,6 +68,19 @@ for has_tmpfs in true false; do
   lacks '^running tsan '
   faulty=''
 done
+
+has_tmpfs=true faulty=lint fault=terminate_ci
+terminate_ci() {
+  sleep 600 >/dev/null 2>&1 &
+  echo $! >"$root/sleeper"
+  kill -s TERM "$ci_process"
+  wait
+}
+run whole_ci
+shows 'exit code 143'
+[ -z "$(ls "$root/tmpfs")" ] || complain "the copy of the checkout remains after SIGTERM"
+timeout 60 tail --pid "$(<"$root/sleeper")" -f /dev/null || complain "a phase runs on after SIGTERM"
+faulty=''
 
 elapsed=9000 run whole_ci
 shows '^total +passed .* over budget$' 'exit code 0'

@@ -24,6 +24,7 @@ endif()
 get_directory_property(tests TESTS)
 set_tests_properties(${tests} PROPERTIES
                      TIMEOUT 240 LABELS monitoring ENVIRONMENT "${sanitizer_options}")
+set_property(TEST monitoring.manual_test PROPERTY TIMEOUT)  # it is part of `./dev test`
 set_property(TEST monitoring.rules_test APPEND PROPERTY LABELS tools)
 uses_threads(test_monitoring monitoring.http_metrics_test monitoring.store_metrics_test)
 if(COPPICE_EXAMPLES)
