@@ -177,8 +177,9 @@ TEST_CASE("slow, cut and oversized requests harm nobody") {
   }
   for (int i = 0; i < 20; ++i) CHECK(s.get(url) == "200 /well");
   peer slow{at};
-  slow.send("GET / HTTP/1.1\r\nHo");
-  peer large{at};  // its answer shows that the server has read from the earlier client too
+  slow.send("POST / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 9\r\n\r\n");
+  REQUIRE(slow.received("HTTP/1.1 100 "));  // the request's deadline is set now
+  peer large{at};
   large.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1001\r\n\r\n");
   CHECK(large.received("HTTP/1.1 413 "));
   time.advance(20s);

@@ -23,7 +23,7 @@ check() {  # check WHAT SHOULD IS
 
 configure "$@"
 check "what is built" 'libcoppice_actors.a libcoppice_runtime.a libcoppice_supervision.a' "$(libraries)"
-check "what would be installed" 0 "$(grep -c coppice-build "$build/cmake_install.cmake")"
+check "what would be installed" 0 "$(grep -c _deps/coppice-build "$build/cmake_install.cmake")"
 in_batches() {  # in_batches TARGET
   if grep -q "/$1\.dir/Unity/" "$build/build.ninja"; then echo yes; else echo no; fi
 }
@@ -42,7 +42,7 @@ check "what is built with COPPICE_INSTALL" "$(printf 'libcoppice_%s.a ' \
   supervision |
   sed 's/ $//')" "$(libraries)"
 check "what would be installed with COPPICE_INSTALL" 1 \
-  "$(grep -c coppice-build "$build/cmake_install.cmake")"
+  "$(grep -c _deps/coppice-build "$build/cmake_install.cmake")"
 
 configure "$@" -DCMAKE_INTERPROCEDURAL_OPTIMIZATION=ON -DCMAKE_CXX_FLAGS=-flto \
   -DCMAKE_SHARED_LINKER_FLAGS=-fuse-ld=bfd
