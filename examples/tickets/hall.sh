@@ -14,10 +14,11 @@ up=
 
 # until_so COMMAND...: waits until it succeeds. 1: not within the limit.
 until_so() {
-  local until=$((SECONDS + limit))
+  local begin=$SECONDS
   until "$@" >/dev/null 2>&1; do
-    [ $SECONDS -lt $until ] || { echo "not within $limit s: $*"; return 1; }
-    sleep 0.05
+    [ $((SECONDS - begin)) -lt "$limit" ] || { echo "not within $limit s: $*"; return 1; }
+    # A check that starts processes would keep a core busy during a long wait.
+    if [ $((SECONDS - begin)) -lt 2 ]; then sleep 0.05; else sleep 0.25; fi
   done
 }
 

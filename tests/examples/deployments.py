@@ -195,7 +195,7 @@ def bad_builds() -> None:
         eventually(lambda: shows(cluster.coppice("status"), "HTTP responses .* 5xx"))
         shows(cluster.coppice("state", "migrate", "lockers", code=1), "different types|earlier release")
         cluster.install("one-way")  # the outage does not block its fix
-        cluster.coppice("restart", "node-0")
+        cluster.coppice("restart", "node-0", "--watch", "1s")
         cluster.restart()
 
 

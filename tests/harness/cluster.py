@@ -36,12 +36,16 @@ def require(condition: object, message: str) -> None:
 
 
 def within(seconds: float, condition: Callable[[], object], interval: float = 0.5) -> bool:
-    """Whether the condition becomes true in time. A Failure that it raises ends the wait."""
-    end = time.monotonic() + seconds
+    """Whether the condition becomes true in time. A Failure that it raises ends the wait.
+
+    A long wait checks less often, because many conditions start a process.
+    """
+    begin = time.monotonic()
     while not condition():
-        if time.monotonic() > end:
+        waited = time.monotonic() - begin
+        if waited > seconds:
             return False
-        time.sleep(interval)
+        time.sleep(max(interval, min(waited / 10, 0.3)))
     return True
 
 

@@ -6,7 +6,7 @@
 # command before it prints, `...` standing for anything; what is pending is waited for. An address of
 # the example becomes that of its cluster. `<!-- servers: KIND -->`: its store is there.
 # `coppice up &` starts a stopped cluster again, and `wait` waits for its end. `<!-- check: NAME -->` runs
-# the function check_NAME.
+# the function check_NAME. Only the page's first `coppice restart` watches for the default time.
 # Usage: run.sh PAGE BUILD_DIRECTORY
 set -u
 export LC_ALL=C
@@ -129,12 +129,13 @@ failed() { echo "FAILED  $section: $1"; tail -n 20 up.log; bad=1; }
 
 . "$(dirname "$0")/said.sh"
 
-example=tickets section='' inside=0 command='' expected=()
+example=tickets section='' inside=0 command='' expected=() watch=''
 run_last() {
   local shown
   for shown in "${!ports[@]}"; do command=${command//127.0.0.1:$shown/127.0.0.1:${ports[$shown]}}; done
   case ${command%%  *} in
     'coppice up &') start_again || failed "$command" ;;
+    'coppice restart') try "coppice restart$watch" "${expected[@]}"; watch=' --watch 500ms' ;;
     wait) until_so up_has_ended || failed "$command" ;;
     *) [ -n "$command" ] && try "$command" "${expected[@]}" ;;
   esac
