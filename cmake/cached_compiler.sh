@@ -4,7 +4,8 @@
 # checkout reuses the objects of any other checkout. tests/layout/compiler_cache.sh tests it.
 #
 # ccache makes most paths relative by itself. This script does the same for the includes of CMake's
-# unity files, and for the name of a precompiled header.
+# unity files, and for the name of a precompiled header. It also passes the source as a relative
+# path, because `__FILE__` would otherwise name the checkout that filled the cache.
 here=${0%/*}
 root=${here%/*}
 
@@ -62,6 +63,7 @@ for argument; do
   case $argument in
     /*/cmake_pch.hxx) argument=$(realpath --relative-to=. "$argument") || exit ;;
     /*.dir/Unity/unity_*.cxx) argument=$(relative_unity_file "$argument") || exit ;;
+    /*.cpp) argument=$(realpath --relative-to=. "${argument%/*}")/${argument##*/} || exit ;;
   esac
   arguments+=("$argument")
 done

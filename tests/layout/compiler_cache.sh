@@ -51,6 +51,7 @@ END
   echo 'int precompiled() { return outer; }' >precompiled.cpp
   printf '%s\n' '#include "plain.hpp"' 'int unity() { return 10 + plain; }' >unity.cpp
   printf '%s\n' '#include <cstdio>' 'int unity(), precompiled();' \
+    'const char* file = "file " __FILE__;' \
     'int main() { std::printf("%d %d %d", OPTION, unity(), precompiled()); }' >main.cpp
   configure -DOPTION=1
 }
@@ -82,6 +83,7 @@ expect "a second build folder" '1 11 101' ''
 enter_new_checkout 'deeper/with a space'
 expect "a second checkout" '1 11 101' ''
 ninja -C "$build" | grep -q 'no work to do' || { echo "a second build has work" && wrong=1; }
+grep -qaF 'file ../../main.cpp' "$build/sample" || { echo "__FILE__ is not relative" && wrong=1; }
 edit unity.cpp 10 20
 expect "a source of a unity file" '1 21 101' unity
 edit headers/plain.hpp '= 1' '= 2'
