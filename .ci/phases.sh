@@ -65,7 +65,8 @@ matching() {  # matching PATTERN
   mapfile -t targets < <(ctest --preset test --show-only "${selection[@]}" 2>/dev/null |
     sed -nE 's/^ +Test +#[0-9]+: //p' | targets_of_tests)
   [ ${#targets[@]} -gt 0 ] || fatal "the regular expression '$1' is invalid, or matches no test of ./dev test.
-Tests are named SUITE.FILE, as in supervision.restart_test. To list them: ctest --preset test -N"
+Tests are named SUITE.FILE, as in supervision.restart_test. To list them: ctest --preset test -N
+Tests with the labels $other_commands belong to ./dev ci and ./dev check."
   need build test "${targets[@]}" && suite test "${selection[@]}"
 }
 

@@ -72,9 +72,8 @@ budget_row() {  # budget_row NAME RESULT START END CPU LOG...
 
 print_report() {  # print_report TOTAL-NAME PHASE...
   local name begin end cpu all_cpu=0 result overall=passed
-  printf '\nThe 20 slowest tests:\n'
   for name in "${@:2}"; do sed "/./s/^[0-9]* /&$name: /" "$report/$name.tests" 2>/dev/null; done |
-    slowest 20
+    slowest 20 | sed '1s/^/\nThe 20 slowest tests:\n/'
   echo
   table_row phase result start minutes 'CPU s' calls hits headers budget ''
   for name in "${@:2}"; do
