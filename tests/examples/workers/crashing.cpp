@@ -145,7 +145,8 @@ int main(int argc, char** argv) {
     if (has_processes) {
       const auto isolated =
           top.isolated<delegate>({.id = "isolated", .max_in_flight = 1}, {}, workers);
-      api.post<job>("/isolated/{id}/{fault}", isolated);
+      // In a large instrumented program, finding the source lines of a first crash takes seconds.
+      api.post<job>("/isolated/{id}/{fault}", isolated, {.deadline = std::chrono::seconds{25}});
       api.post<job>("/isolated-queue/{id}/{fault}",
                     top.queue<job>({.id = "risky", .retry = {.max_attempts = 2}}, isolated));
       top.external({.id = "helper", .backoff = {}},
