@@ -120,6 +120,7 @@ batch(simulation modes outbox overload contested_queue quarantine announcement d
       new_build contested_key replaced_process established_children)
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model)
 batch(simulation follow remote_room collector)
+batch(simulation placement placement_chaos)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers)

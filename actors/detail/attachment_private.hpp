@@ -21,6 +21,9 @@ class attachment {
   /// The first attachment is asked before each wait completes. If it refuses, the wait stays
   /// pending for good, so the attachment must have the actor killed.
   virtual bool may_resume() noexcept { return true; }
+  /// The first attachment is asked before a running actor stops. If it returns true, the actor goes
+  /// on, and the attachment must repeat the stop later.
+  virtual bool defers_stop(const exit_reason&) noexcept { return false; }
   bool is_last() const noexcept { return !next_; }
   /// Calls `on_exit` of this attachment and the following ones.
   void report_exit(const exit_reason& why) noexcept {

@@ -34,6 +34,7 @@ namespace detail {
 class attachment;
 class ownership;
 class pending_replies;
+struct accepted_work;
 struct arrival_node;
 struct cell_diagnostics;
 struct core;
@@ -101,6 +102,7 @@ struct turn {
   turn* next = nullptr;
   turn* previous = nullptr;
   turn_kind kind = turn_kind::event;
+  bool is_accepted = false;  ///< see accepted_work_private.hpp
   std::uint32_t open = 1;  ///< the length of the cell's list; valid only in its first turn
   running_message message;  ///< empty: it is the envelope
   tick deadline = 0;  ///< see `slice_mark`
@@ -127,6 +129,7 @@ struct waiting {
   tick until = 0;  ///< zero: no deadline; only for what the runtime itself completes
   std::uint32_t seq = 0;  ///< zero: a pause, nobody answers
   bool complete = false;
+  bool is_accepted = false;  ///< see accepted_work_private.hpp
   request* answer = nullptr;  ///< owned; null after the deadline
   frame* waiter = nullptr;
   trace_span* span = nullptr;  ///< current during `resume`; kept alive by the continuation
@@ -262,6 +265,10 @@ class cell {
   /// Its owned children and its postponed messages. Momentary figures.
   std::uint32_t owned_count() const noexcept;
   std::uint32_t postponed_count() const noexcept;
+  /// Whether a handler has ever kept a request, to answer it later.
+  bool has_kept_request() const noexcept {
+    return marks_.load(std::memory_order_relaxed) & keeps_requests;
+  }
   bool is_durable() const noexcept { return type_->screens_itself != nullptr; }
   /// For an error, what kind of actor this is if it cannot spawn, delegate or postpone. Else null.
   const char* restricted_kind() const noexcept {
@@ -280,6 +287,10 @@ class cell {
   bool is_closing() const noexcept { return closing_; }
   /// Once for each address.
   void set_ownership(std::unique_ptr<ownership> made);
+  /// Whether a coroutine handler has begun and not ended.
+  bool has_turns() const noexcept { return turns_ != nullptr; }
+  /// Advances `work` past all that the actor has finished.
+  void follow(accepted_work& work) noexcept;
   /// See postpone.hpp.
   void postpone(const event_type& event, bool on);
   /// Of the running handler. Null: there is none, or a reply slot has taken it.
@@ -609,7 +620,7 @@ class cell {
   std::atomic<bool> traps_{false};
   std::atomic<bool> has_timers_{false};
   std::atomic<bool> has_diagnostics_{false};
-  static constexpr std::uint8_t has_ownership = 1, has_postponed = 2, leaves = 4;
+  static constexpr std::uint8_t has_ownership = 1, has_postponed = 2, leaves = 4, keeps_requests = 8;
   std::atomic<std::uint8_t> marks_{0};  ///< these, which are never cleared
   const bool is_owned_;
   std::atomic<std::uint8_t> caf_marks_{0};  ///< CAF has had a handle; the address has ended

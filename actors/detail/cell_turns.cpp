@@ -262,6 +262,7 @@ node* cell::take_waiting_event() noexcept {
 void cell::expect(waiting& w, tick until) {
   w.here = this;
   w.until = until;
+  w.is_accepted = false;
   const std::uint32_t count = waits() + 1;
   waiting_count_.store(count, std::memory_order_relaxed);
   if (count <= wait_shelves::few) enlist(w, waiting_);

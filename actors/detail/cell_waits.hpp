@@ -57,6 +57,12 @@ class wait_shelves {
     return chains_.empty() || earliest_[root] == never ? 0 : earliest_[root];
   }
 
+  template <class F>
+  void for_each(F visit) {
+    for (waiting* const first : chains_)
+      for (waiting* w = first; w; w = w->next) visit(*w);
+  }
+
   /// Moves all waits to the list `into`.
   void clear(waiting*& into) noexcept {
     for (waiting* const& first : chains_)

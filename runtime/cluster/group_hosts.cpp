@@ -12,6 +12,7 @@
 #include <coppice/supervision/groups/detail/messages_missed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/group_hold_private.hpp>
+#include <coppice/supervision/groups/group_members_private.hpp>
 
 #include <atomic>
 #include <map>
@@ -35,6 +36,7 @@ constexpr auto proposal_timeout = 3s;
 
 struct poll_due {};
 struct updates_due {};
+struct announcement_due {};
 struct drain_check_due {};
 struct store_reached {
   std::string id;
@@ -115,7 +117,8 @@ class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
                    poll_due, leave_all, look_at_all, store_reached, detail::singleton_start,
                    detail::group_resized, detail::group_hold_changed, updates_due, drain_check_due,
-                   detail::channel_opened, detail::group_wanted> {
+                   detail::channel_opened, detail::group_wanted, detail::group_placed,
+                   announcement_due> {
  public:
   explicit teller(std::shared_ptr<others> all)
       : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
@@ -141,6 +144,22 @@ class group_hosts::teller final
     client_routers_[wanted.router_path] = wanted.path;
     clients_[wanted.path] = {std::move(wanted.tell)};
     tell_those_who_wait();
+  }
+  void on(detail::group_placed&& g) {
+    const auto found = groups_.find(group_path(g.who.path()));
+    if (found == groups_.end() || found->second.who != g.who) return;
+    found->second.placed = std::move(g.state);
+    if (std::exchange(is_announcement_due_, true)) return;
+    // A change of the members makes every node announce, so a large cluster gathers more changes.
+    const detail::tick gap = 2 + static_cast<detail::tick>(peers_.size() / 4);
+    const std::chrono::milliseconds wait{announced_at_ + gap - cell_->now()};
+    if (wait > 0ms) send_after("announce", wait, announcement_due{});
+    else send(self(), announcement_due{});
+  }
+  void on(const announcement_due&) {
+    if (!is_announcement_due_) return;
+    announced_at_ = cell_->now();
+    tell_others();
   }
   void on(const detail::group_resized& g) {
     const auto found = groups_.find(g.who.path());
@@ -177,6 +196,8 @@ class group_hosts::teller final
   void on(const member_changed& m) {
     const std::optional<std::size_t> from = peers_.find(m.node);
     if (!from) return;
+    detail::context_of(*cell_).reachable.set(m.node,
+                                             detail::peer_announcements::is_reachable(m.to));
     if (const auto missed = peers_.on_status(*from, m.to, m.incarnation))
       report_missed_messages(*missed);
     if (m.to == opinion::up && !groups_.empty()) tell_node(*from, own());
@@ -236,7 +257,10 @@ class group_hosts::teller final
     tell_others();
   }
   void on(const leave_all& l, reply_slot<done> slot) {
-    if (others_->leaving.exchange(l.leaving) != l.leaving) ++registration_;
+    if (others_->leaving.exchange(l.leaving) != l.leaving) {
+      ++registration_;
+      for (auto& [path, g] : groups_) g.epoch = ++last_epoch_;
+    }
     others_->left = false;
     drains_.set_draining(l.leaving);
     for (auto& [path, g] : groups_) g.empty = false;
@@ -272,6 +296,8 @@ class group_hosts::teller final
  private:
   struct hosted {
     bool needs_ready_node() const noexcept { return durable || !singleton; }
+    /// False for a feed or a channel.
+    bool is_placed() const noexcept { return detail_ref::get(who)->type().forwards; }
 
     detail::group_ref who;
     std::uint32_t copies = 0;
@@ -282,6 +308,9 @@ class group_hosts::teller final
     std::shared_ptr<detail::channel_context> channel{};
     std::uint64_t registration = 0;  ///< the first whose announcements list the group
     start_failures failures{};
+    std::uint64_t epoch = 0;  ///< see `placement_member`
+    detail::placement_state placed{};
+    bool has_met_peers = false;  ///< as it was last told
     bool answers = false;  ///< it has started
     bool empty = false;  ///< while this node leaves: no other node waits for it
     bool is_outdated = false;  ///< its peers have changed since the last `update_groups`
@@ -322,7 +351,8 @@ class group_hosts::teller final
     if (const bool ready = is_ready(); std::exchange(ready_, ready) != ready) tell_groups();
     if (g.copies > 0) others_->runs_any = true;
     if (g.channel || tracks_missed_messages(g.who)) g.registration = ++registration_;
-    const hosted& added = groups_[path] = std::move(g);
+    g.epoch = ++last_epoch_;
+    hosted& added = groups_[path] = std::move(g);
     publish_served();
     watch(added.who);
     if (groups_.size() == 1) send_every("again", readiness_poll_interval, poll_due{});
@@ -347,6 +377,8 @@ class group_hosts::teller final
   /// Updates new channels and the clients of groups, once the groups have the current peers.
   void tell_those_who_wait() {
     if (updates_) return;
+    for (auto& [path, g] : groups_)
+      if (g.is_placed() && !g.has_met_peers && has_met_peers(g)) tell(g);
     for (auto next = new_channels_.begin(); next != new_channels_.end();) {
       const auto each = next++;
       const auto own = groups_.find(each->first);
@@ -442,9 +474,12 @@ class group_hosts::teller final
 
   hosting own() const {
     hosting all{others_->self, {}, others_->leaving, ready_, agreement_.announcement()};
-    for (const auto& [path, g] : groups_)
+    all.has_placements = true;
+    for (const auto& [path, g] : groups_) {
       if (g.copies > 0 && !lacks_store(g))
         all.groups.push_back({path, g.copies, g.failures.rank(), g.queue, g.max_copies, g.kind});
+      if (g.is_placed()) all.placements.push_back({path, g.epoch, g.copies > 0, g.placed});
+    }
     std::lock_guard lock{others_->guard};
     all.catalog = others_->catalog;
     all.catalog.trusted_indexes = witness_.trusted();
@@ -490,6 +525,7 @@ class group_hosts::teller final
         });
   }
   void tell_others() {
+    is_announcement_due_ = false;
     if (peers_.size() == 0) return;
     const hosting all = own();
     for (std::size_t i = 0; i < peers_.size(); ++i)
@@ -512,30 +548,47 @@ class group_hosts::teller final
     g.channel->peers.set(std::move(reachable));
     g.channel->set_peers(places);
   }
+  std::shared_ptr<const detail::group_members> members_of(hosted& g, const std::string& path) {
+    const detail::node_context& context = detail::context_of(*cell_);
+    g.has_met_peers = g.has_met_peers || has_met_peers(g);
+    auto all = std::make_shared<detail::group_members>();
+    all->view.has_met_peers = g.has_met_peers;
+    all->view.has_earlier_release = peers_.has_peer_that_only_hashes();
+    all->view.is_held_back = g.durable && hold_ == detail::group_hold::held_back;
+    all->view.reach = context.reachable.count();
+    all->view.members.push_back(
+        {.name = others_->self,
+         .epoch = g.epoch,
+         .has_role = g.copies > 0,
+         .is_withdrawn = g.copies > 0 && lacks_store(g),
+         .is_drained = others_->leaving,
+         .is_ready = ready_ && (!g.durable || hold_ == detail::group_hold::none),
+         .rank = g.failures.rank()});
+    for (detail::placement_member& m : peers_.members_of(path)) {
+      if (m.has_role) {
+        ref<> there = address_on(m.name, path);
+        if (!there) continue;
+        all->hosts[m.node] = {std::move(there), peers_.stalled_shards(m.node - 1)};
+      }
+      all->view.members.push_back(std::move(m));
+    }
+    return all;
+  }
   template <class F>
-  void tell(const hosted& g, F heard) {
+  void tell(hosted& g, F heard) {
     if (g.channel) return tell_channel(g);
     detail::group_peers places;
     places.leaving = others_->leaving;
-    places.ready = ready_;
     const std::string path = group_path(g.who.path());
-    std::set<std::uint64_t> ranks = peers_.peer_ranks(path, g.needs_ready_node());
-    if (g.copies > 0 && !lacks_store(g) && !places.leaving && (ready_ || !g.durable))
-      ranks.insert(g.failures.rank());
-    const auto outranked = [&](std::uint64_t rank) {
-      return !ranks.empty() && rank > *ranks.begin();
-    };
+    if (g.is_placed()) places.members = members_of(g, path);
     places.wrong_store = agreement_.decision() == store_agreement::verdict::refused;
-    places.withdrawn = lacks_store(g) || outranked(g.failures.rank());
     if (g.durable && !places.wrong_store) places.hold = hold_;
-    if (places.hold != detail::group_hold::none) places.ready = false;
     places.drained = peers_.drained(path);
     for (const auto& to : peers_.routes_to(path, g.needs_ready_node())) {
       const others::node& peer = others_->nodes[to.peer];
       if (ref<> there = address_on(peer.name, path))
         places.all.push_back({to.peer, std::move(there), to.group.copies, peer.near,
-                              to.is_degraded || outranked(to.group.rank), peer.name,
-                              to.group.max_copies, to.stalled_shards});
+                              to.is_degraded, to.group.max_copies});
     }
     ask(g.who, std::move(places), period)
         .then([this, heard, path, who = g.who](const result<done>& known) {
@@ -547,11 +600,11 @@ class group_hosts::teller final
           answer_if_left();
         });
   }
-  void tell(const hosted& g) {
+  void tell(hosted& g) {
     tell(g, [] {});
   }
   void tell_groups() {
-    for (const auto& [path, g] : groups_) tell(g);
+    for (auto& [path, g] : groups_) tell(g);
   }
 
   /// An update lists all peers, so the changes that are already in the mailbox share one.
@@ -600,6 +653,10 @@ class group_hosts::teller final
   bool ready_ = false;  ///< at the last check
   std::uint32_t stalled_shards_ = 0;  ///< at the last check
   std::uint32_t polls_ = 0;
+  bool is_announcement_due_ = false;  ///< a group's placement has changed since the last one
+  detail::tick announced_at_ = 0;  ///< for that reason
+  /// Begins at the time of day, so that it differs from those of the node's earlier processes.
+  std::uint64_t last_epoch_ = static_cast<std::uint64_t>(wall_time(*this).time_since_epoch() / 1us);
   /// Rises when peers have to learn again of a group that tracks missed messages.
   std::uint64_t registration_ = 0;
   std::vector<reply_slot<done>> left_;  ///< of the callers that wait until this node has left

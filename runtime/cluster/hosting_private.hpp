@@ -6,6 +6,7 @@
 #include <coppice/runtime/cluster/opinion.hpp>
 #include <coppice/runtime/cluster/store_agreement_private.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
+#include <coppice/supervision/groups/placement_state_private.hpp>
 
 #include <cstdint>
 #include <string>
@@ -28,6 +29,15 @@ struct hosted_group {
 
   bool operator==(const hosted_group&) const = default;
 };
+/// A node's part in the placement of a group that it runs or calls. See `placement_member`.
+struct group_placement {
+  std::string path;
+  std::uint64_t epoch = 0;
+  bool has_role = false;
+  detail::placement_state state{};
+
+  bool operator==(const group_placement&) const = default;
+};
 struct hosting_heard {
   store_announcement store{};
   bool was_unknown = false;  ///< the receiver had no announcement, so it has sent nothing there
@@ -44,6 +54,8 @@ struct hosting {
   detail::catalog_announcement catalog{};
   std::uint64_t build = 0;  ///< see `serving_builds`
   std::uint32_t stalled_shards = 0;  ///< see `shard_stalls`
+  bool has_placements = false;  ///< false up to release 0.7
+  std::vector<group_placement> placements{};
   static constexpr auto priority = detail::never_shed;
   using reply = hosting_heard;
 

@@ -8,10 +8,19 @@ namespace coppice::detail {
 
 namespace {
 
+bool only_hashes(const hosting& said) { return !said.node.empty() && !said.has_placements; }
+
 /// Has no replicas if the node does not run the group.
 hosted_group announced_group(const hosting& said, const std::string& path) {
   const auto found = std::ranges::find(said.groups, path, &hosted_group::path);
   return found == said.groups.end() ? hosted_group{} : *found;
+}
+
+/// Has no path if the node neither runs nor calls the group.
+const group_placement& announced_placement(const hosting& said, const std::string& path) {
+  static const group_placement none;
+  const auto found = std::ranges::find(said.placements, path, &group_placement::path);
+  return found == said.placements.end() ? none : *found;
 }
 
 }  // namespace
@@ -28,7 +37,9 @@ bool peer_announcements::interruption::has_gap(const std::string& path,
 bool peer_announcements::change::affects(const std::string& path, bool is_channel) const {
   return (has_returned && is_channel) || now.leaving != before.leaving ||
          now.ready != before.ready || now.stalled_shards != before.stalled_shards ||
-         announced_group(now, path) != announced_group(before, path);
+         announced_group(now, path) != announced_group(before, path) ||
+         only_hashes(now) != only_hashes(before) ||
+         announced_placement(now, path) != announced_placement(before, path);
 }
 
 bool peer_announcements::change::has_gap(const std::string& path) const {
@@ -127,9 +138,34 @@ std::vector<peer_announcements::route> peer_announcements::routes_to(const std::
     hosted_group theirs = announced_group(p.said, path);
     if (theirs.copies == 0 || p.said.leaving) continue;
     const bool is_degraded = p.status != opinion::up || (needs_ready && !p.said.ready);
-    all.push_back({i, std::move(theirs), is_degraded, p.said.stalled_shards});
+    all.push_back({i, std::move(theirs), is_degraded});
   }
   return all;
+}
+
+std::vector<placement_member> peer_announcements::members_of(const std::string& path) const {
+  std::vector<placement_member> all;
+  for (std::uint32_t i = 0; i < peers_.size(); ++i) {
+    const peer& p = peers_[i];
+    const hosted_group hosted = announced_group(p.said, path);
+    const group_placement& placed = announced_placement(p.said, path);
+    if (hosted.copies == 0 && placed.path.empty()) continue;
+    all.push_back({.node = 1 + i,
+                   .name = p.name,
+                   .epoch = placed.epoch,
+                   .has_role = placed.has_role || hosted.copies > 0,
+                   .is_withdrawn = placed.has_role && hosted.copies == 0,
+                   .is_drained = p.said.leaving,
+                   .is_ready = p.said.ready,
+                   .is_suspect = p.status != opinion::up,
+                   .rank = hosted.rank,
+                   .state = placed.state});
+  }
+  return all;
+}
+
+bool peer_announcements::has_peer_that_only_hashes() const {
+  return std::ranges::any_of(peers_, only_hashes, &peer::said);
 }
 
 std::uint32_t peer_announcements::drained(const std::string& path) const {

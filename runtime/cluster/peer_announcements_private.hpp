@@ -49,7 +49,6 @@ class peer_announcements {
     std::uint32_t peer = 0;
     hosted_group group;
     bool is_degraded = false;
-    std::uint32_t stalled_shards = 0;
   };
   struct served_ids {
     /// `path` is that of a group, whose id is its last segment.
@@ -90,6 +89,11 @@ class peer_announcements {
   /// `needs_ready` is false for a plain singleton. That keeps its lease on a node that is not
   /// ready, so requests must go there.
   std::vector<route> routes_to(const std::string& path, bool needs_ready) const;
+  /// The peers that run or call the group.
+  std::vector<placement_member> members_of(const std::string& path) const;
+  /// Such a peer does not announce which groups it calls.
+  bool has_peer_that_only_hashes() const;
+  std::uint32_t stalled_shards(std::size_t of) const { return peers_[of].said.stalled_shards; }
   /// The number of peers that have the group, but are drained.
   std::uint32_t drained(const std::string& path) const;
   /// The ranks of the peers that could run the group now.

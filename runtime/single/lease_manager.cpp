@@ -2,12 +2,14 @@
 #include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
+#include <coppice/actors/log.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/base/detail/process_id.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/single/lease_format_private.hpp>
 #include <coppice/runtime/single/single.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/lease_news_private.hpp>
 
 #include <time.h>
 
@@ -76,7 +78,7 @@ void lease_manager::on(acquire_lease w, reply_slot<lease_ptr> slot) {
   const std::string name = w.path;
   if (const auto before = all_.find(name); before != all_.end()) give_back(name, before->second);
   lease state{me_, lasts_, w.min_term};
-  all_.emplace(name, single{std::move(state), std::move(w), std::move(slot), ++number_});
+  all_.emplace(name, single{std::move(state), std::move(w), std::move(slot), ++number_, now_()});
   on(poll_leases{});
 }
 
@@ -99,7 +101,9 @@ void lease_manager::give_back(const std::string& name, single& s) {
 void lease_manager::on(const poll_leases&) {
   for (auto at = all_.begin(); at != all_.end();) {
     const auto next = std::next(at);
+    at->second.state.reaches(context_of(*cell_).reachable.count());
     apply_lease_state(at->second);
+    warn_if_blocked(at->second);
     if (!at->second.asks) ask_next(at->first, at->second);
     at = next;
   }
@@ -150,6 +154,12 @@ void lease_manager::apply_lease_state(single& s) {
   if (s.held) {
     s.held->until.store(until, std::memory_order_release);
     if (watch_) check_if_idle(*s.wanted.actor, s.held);
+    if (s.state.must_yield() && !std::exchange(s.yields, true)) {
+      log(*this, log_level::warning,
+          "a node that reaches more nodes has asked for the singleton's lease; stopping it here",
+          {{"lease", s.wanted.path}});
+      lease_news::tell_group_of(*s.wanted.actor, lease_news::wanted_elsewhere);
+    }
     const bool is_lost = s.held->has_refused || s.held->use == held_lease::usage::revoked;
     if ((is_lost || now_() >= until - lasts_ / last_part) && !std::exchange(s.ends, true))
       s.wanted.actor->kill(exit_reason{
@@ -161,8 +171,22 @@ void lease_manager::apply_lease_state(single& s) {
     s.held = lease_ptr{new held_lease{s.wanted.path, s.state.term(), now_,
                                       context_of(*cell_).rules.end_with_lease, until}};
     if (watch_) watch_->add(s.held);
+    lease_news::tell_group_of(*s.wanted.actor, s.state.term());
     std::exchange(s.slot, std::nullopt)->answer(s.held);
   }
+}
+
+void lease_manager::warn_if_blocked(single& s) {
+  const std::string& holder = s.state.holder();
+  if (s.held || s.has_warned || holder.empty() || now_() - s.waits_since < 2 * lasts_) return;
+  const std::string node = holder.substr(0, holder.rfind('#'));
+  const node_context& context = context_of(*cell_);
+  if (holder == me_ || context.reachable.contains(node)) return;
+  s.has_warned = true;
+  log(*this, log_level::warning,
+      "the singleton cannot start here, because a node that this one cannot reach holds its lease; "
+      "check the network between the two",
+      {{"lease", s.wanted.path}, {"holder", node}});
 }
 
 // ---- support for single.hpp --------------------------------------------------------------------

@@ -16,21 +16,24 @@ namespace coppice::detail {
 
 namespace {
 
+using route_kind = placement::destination::kind;
+
 /// The limit of one group's requests that wait for a node.
 constexpr std::size_t most_waiting = 60'000;
 /// The backoff between retry rounds. Its maximum is also how long an unreachable node is avoided.
 constexpr backoff routing_backoff{std::chrono::milliseconds{1}, std::chrono::milliseconds{100}, 1};
-/// A node that rejoins takes its keys back as requests for them arrive. The local actors of those
-/// keys are passivated after this delay, when they no longer receive requests.
-constexpr tick passivation_delay = 1'000;
-/// How often the group checks that its always-on actors are running on the right node.
-constexpr tick placement_check_interval = 10'000;
-/// How often a draining node checks whether its actors have finished their work.
-constexpr tick drain_poll_interval = 10;
+/// How long a departing actor's request waits for the successor of another one.
+constexpr tick departing_caller_wait_ms = 200;
 
 constexpr const char* held_back_refusal =
     "the node is held back, because its build cannot read the stored data, and no other node "
     "serves the group; the request was not executed: see `coppice status`";
+
+placement_kind kind_of(const keyed_limits& limits, bool durable) {
+  using enum placement_kind;
+  if (limits.alone) return durable ? durable_singleton : plain_singleton;
+  return durable ? durable_keys : plain_keys;
+}
 
 }  // namespace
 
@@ -42,81 +45,44 @@ keyed_group::router::router(keyed_group& of, bool runs_here, bool durable)
       registry_(spawned(of.cell_->home(), "coppice.groups")),
       ledger_(std::make_shared<group_ledger>(of.cell_, 1)),
       pending_(std::make_shared<pending_asks_by_key>()),
+      overtaking_(std::make_shared<pending_asks_by_key>()),
+      placed_(*of.cell_, *this, kind_of(of.limits_, durable), runs_here, child_spec{}.shutdown),
       random_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)) {
   // Keeps requests ordered even if they return to a group that has restarted meanwhile.
   order_ = std::uint64_t{of.incarnation()} << 32;
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
-  if (runs_here) all_.push_back({route_hash(context_.node)});
   if (registry_)
     registry_->send(
         new event_node<group_opened>({detail_ref::make<group_ref>(of.cell_), runs_here ? 1u : 0u,
                                       durable, of.limits_.alone, of.limits_.queue}));
+  else schedule_scan(0);
 }
 
 keyed_group::router::~router() {
   alarm_.forget();
   if (group_.has_shards_) context_.stalls.update(group_.cell_->id(), {});
-  for (auto& [order, x] : waiting_)
-    give_up(std::move(x), errc::stopped,
-            make_cause("the group ended while the request was waiting", group_.path()));
+  for (auto& [order, x] : waiting_) {
+    if (!x.event) {
+      give_up(std::move(x), errc::stopped,
+              make_cause("the group ended while the request was waiting", group_.path()));
+      continue;
+    }
+    // The local actors have ended, so the message need not wait for them any longer.
+    const auto to = rules().owner_of(x.call->key(), now());
+    if (to && *to != placement::here) forward_event(x.call->key(), x.event, *to);
+    else discard(x.event, dead_letter_reason::stopped, *group_.cell_);
+  }
 }
 
 void keyed_group::router::refuse(request* x, errc code, std::string why) const {
   answer_failed(x, code, make_cause(std::move(why), group_.path()));
 }
 
-// ---- membership ---------------------------------------------------------------------------------
-
-void keyed_group::router::update_nodes(group_peers&& elsewhere) {
-  hold_ = elsewhere.hold;
-  elsewhere_.clear();
-  for (group_peer& at : elsewhere.all) {
-    const std::uint64_t hash = route_hash(at.name);
-    if (at.node < max_nodes_per_group) elsewhere_.push_back({std::move(at), hash});
-  }
-  drained_ = elsewhere.drained;
-  ready_ = elsewhere.ready || !durable_;  // in-memory state does not move for a brief outage
-  told_empty_ = false;
-  leaving_ = elsewhere.leaving;
-  withdrawn_ = elsewhere.withdrawn;
-  wrong_store_ = durable_ && elsewhere.wrong_store;
-  all_.clear();
-  // With no other node, events wait here instead of becoming dead letters.
-  if (runs_here_ && hold_ != group_hold::held_back && (!withdrawn_ || elsewhere_.empty()))
-    all_.push_back({route_hash(context_.node)});
-  for (const remote_group& r : elsewhere_) all_.push_back({r.hash});
-  if (group_.has_shards_) publish_stalls();
-  if (group_.limits_.always > 0 || hold_ == group_hold::held_back)
-    passivate_remote_keys();  // they move without waiting for a request
-  passivate_at_ = group_.cell_->now() + (leaving_ ? 0 : passivation_delay);
-  serve();
-}
-
-void keyed_group::router::publish_stalls() const {
-  shard_stalls::hosts now{.is_singleton = group_.limits_.alone};
-  if (all_.size() > elsewhere_.size()) {
-    now.nodes.push_back({all_.front().hash, leaving_ || !ready_});
-    now.stalled.push_back(0);
-  }
-  for (const remote_group& r : elsewhere_) {
-    now.nodes.push_back({r.hash, r.at.degraded});
-    now.stalled.push_back(r.at.stalled_shards);
-  }
-  context_.stalls.update(group_.cell_->id(), std::move(now));
-}
-
-bool keyed_group::router::owner_of(const std::string& key, const remote_group*& owner) {
-  const tick now = group_.cell_->now();
-  const std::size_t others = all_.size() - elsewhere_.size();
-  if (others > 0) all_[0].degraded = leaving_ || !ready_;
-  for (std::size_t i = 0; i < elsewhere_.size(); ++i)
-    all_[others + i].degraded = elsewhere_[i].at.degraded || elsewhere_[i].backoff_until > now;
-  const std::size_t found =
-      node_for(group_.limits_.alone ? group_.cell_->id() : std::string_view{key}, all_);
-  if (found == no_node) return false;
-  owner = found < others ? nullptr : &elsewhere_[found - others];
-  return !owner || owner->backoff_until <= now;
+bool keyed_group::router::has_messages_to_finish() const {
+  if ((leaving_ || !runs_here_) && group_.cell_->depth() > 0) return true;
+  return held_events_ > 0 && departures_.empty() &&
+         (rules().has_successor() || !rules().knows_hosts());
 }
 
 // ---- incoming events ----------------------------------------------------------------------------
@@ -128,45 +94,54 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
                   "this node's store is not the one that the cluster uses: see `coppice status`");
   if (asks && sent_on && hold_ != group_hold::none)
     return refuse(static_cast<request*>(x), errc::moved, "the node is starting, or is held back");
-  if (hold_ == group_hold::held_back && (sent_on || elsewhere_.empty())) {
+  if (is_refusing() || (sent_on && hold_ == group_hold::held_back)) {
     if (asks) return refuse(static_cast<request*>(x), errc::unreachable, held_back_refusal);
-    group_.cell_->home().dead(dead_letter_reason::stopped, *x, group_.cell_);
-    return destroy(x);
+    return discard(x, dead_letter_reason::stopped, *group_.cell_);
   }
-  if (sent_on) {
-    if (asks && leaving_ && context_.rules.refuse_while_draining)
-      return refuse(static_cast<request*>(x), errc::moved, "the node is being drained");
-    group_.serve(std::move(key), x);
-    if (leaving_ && !passivate_at_) {
-      passivate_at_ = group_.cell_->now() + drain_poll_interval;
-      set_alarm();
+  if (sent_on) accept(std::move(key), x);
+  else if (asks) take_request(std::move(key), static_cast<request*>(x));
+  else take_event(std::move(key), x);
+}
+
+void keyed_group::router::take_event(std::string&& key, node* x) {
+  // A durable actor's requests can wait for a whole partition, so one-way messages overtake them.
+  const bool may_queue = durable_ ? held_events_ > 0 : !waiting_.empty();
+  if (!may_queue || !pending_->is_waiting(key))
+    if (const auto to = rules().route(key, now()); to.what == route_kind::send) {
+      if (to.node == placement::here) return group_.serve(std::move(key), x);
+      return forward_event(key, x, to.node);
     }
-    return;
-  }
-  if (!asks) {
-    const remote_group* owner = nullptr;
-    if (!owner_of(key, owner)) {
-      group_.cell_->home().dead(dead_letter_reason::stopped, *x, group_.cell_);
-      return destroy(x);
-    }
-    if (!owner) return group_.serve(std::move(key), x);
-    x->type = x->type->sent_on;
-    return detail_ref::get(owner->at.group)->send(x);
-  }
+  if (held_events_ >= max_held_events || !budget_.fits(weight_of(*x)))
+    return discard(x, dead_letter_reason::overflow, *group_.cell_);
+  waiting_message held{{}, x, now(), budget_.take(weight_of(*x))};
+  held.call = std::make_shared<pending_ask>(pending_, std::move(key), ++order_, context_.node);
+  ++held.call->waiting();
+  ++held_events_;
+  waiting_.emplace(order_, std::move(held));
+  set_alarm();
+}
+
+void keyed_group::router::forward_event(const std::string& key, node* x, std::uint32_t to) {
+  if (to == placement::here) return group_.serve(std::string{key}, x);
+  x->type = x->type->sent_on;
+  placed_.use(to)->send(x);
+}
+
+void keyed_group::router::take_request(std::string&& key, request* x) {
   // Durable groups number local requests too, so that a late one cannot follow a newer one.
-  const remote_group* owner = nullptr;
   const bool tracked = durable_ || group_.limits_.alone;  // requests follow a singleton that moves
-  if (!tracked && owner_of(key, owner) && !owner && !pending_->has(key))
-    return group_.serve(std::move(key), x);
-  auto* const r = static_cast<request*>(x);
+  if (!tracked)
+    if (const auto to = rules().route(key, now());
+        to.what == route_kind::send && to.node == placement::here && !pending_->has(key))
+      return group_.serve(std::move(key), x);
   // A key moves only when its actor's children have finished, so they must not wait for the move.
-  if (const auto local = durable_ || !r->held ? group_.all_.end() : group_.all_.find(key);
+  if (const auto local = durable_ || !x->held ? group_.all_.end() : group_.all_.find(key);
       local != group_.all_.end() && blocks_descendant(*x, *local->second.actor))
     return group_.serve(std::move(key), x);
-  if (!add_asker_to_chain(r, *group_.cell_)) return;
-  routed_request ask{r};
+  if (!add_asker_to_chain(x, *group_.cell_)) return;
+  routed_request ask{x};
   ask.call =
-      std::make_shared<pending_ask>(pending_, std::move(key), ++order_, context_.node, r->mark());
+      std::make_shared<pending_ask>(pending_, std::move(key), ++order_, context_.node, x->mark());
   if (group_.limits_.always > 0) ask.call->tells_key();
   if (ask.call->waiting() > 0 || !send(ask)) wait(std::move(ask));
 }
@@ -174,15 +149,26 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
 /// Returns false if the request has to wait.
 bool keyed_group::router::send(routed_request& x) {
   const std::string& key = x.call->key();
-  const remote_group* owner = nullptr;
-  if (wrong_store_ || group_.cell_->state() == cell_state::stopping || !owner_of(key, owner))
+  if (wrong_store_ || group_.cell_->state() == cell_state::stopping) return false;
+  const placement::destination to = rules().route(key, now());
+  if (to.what != route_kind::send) return false;
+  if (to.node == placement::here) return hold_ == group_hold::none && forward(x, to.node);
+  // Without a hand-over, the old actor may still have earlier messages of the same sender.
+  if (context_.rules.one_place_at_a_time && !rules().hands_over() && !group_.limits_.alone &&
+      group_.is_busy(key)) {
+    awaits_reply_ = true;
     return false;
-  if (!owner && hold_ != group_hold::none) return false;
-  const std::size_t to = owner ? place_of(*owner) : here;
+  }
+  return forward(x, to.node);
+}
+
+bool keyed_group::router::forward(routed_request& x, std::uint32_t to) {
   // Preserves a sender's order: requests in flight at another node must be answered first.
-  if (context_.rules.one_place_at_a_time &&
-      (!x.call->may_go_to(to) || (owner && group_.is_busy(key))))
+  if (context_.rules.one_place_at_a_time && !x.call->may_go_to(to)) {
+    awaits_reply_ = true;
     return false;
+  }
+  if (x.losses > 0 && !placed_.has_survived(to)) return false;
   std::atomic<std::uint64_t>& last = context_.last_request_id;
   const bool is_new = !x.call->has_number();
   if (is_new && durable_ && last.load(std::memory_order_relaxed) == 0) return false;
@@ -190,33 +176,50 @@ bool keyed_group::router::send(routed_request& x) {
   x.call->goes_to(to, !is_new ? 0 : durable_ ? ++last : x.call->order());
   begin_forwarding(x, ledger_, to, durable_);
   request* const what = x.what;
-  if (owner) detail_ref::get(owner->at.group)->ask(what);
-  else group_.serve(std::string{key}, what);
+  if (to != placement::here) placed_.use(to)->ask(what);
+  else group_.serve(std::string{x.call->key()}, what);
   return true;
+}
+
+/// Two departing actors that call each other would each wait for the other's successor. Such a
+/// request therefore overtakes the key's waiting messages, and goes to the old actor.
+bool keyed_group::router::send_to_old_actor(waiting_message& x) {
+  const std::string& key = x.call->key();
+  if (departures_.empty() || group_.limits_.alone || x.call->has_number() ||
+      now() - x.since < departing_caller_wait_ms || !departures_.is_awaited(*x.what) ||
+      rules().route(key, now()).what != route_kind::moving)
+    return false;
+  const auto local = group_.all_.find(key);
+  const bool is_local = local != group_.all_.end() && !local->second.leaving;
+  const auto to = is_local ? placement::here : rules().keeper_of(key);
+  if (!to) return false;
+  routed_request ahead{x.what};
+  ahead.call =
+      std::make_shared<pending_ask>(overtaking_, key, ++order_, context_.node, x.what->mark());
+  return forward(ahead, *to);
 }
 
 void keyed_group::router::came_back(routed_request&& x, std::size_t from_place) {
   x.call->is_with_group();
-  const tick now = group_.cell_->now();
-  for (remote_group& r : elsewhere_)
-    if (place_of(r) == from_place && x.call->found_unreachable())
-      r.backoff_until = now + routing_backoff.most.count();
+  if (from_place != placement::here && x.call->found_unreachable())
+    rules().avoid(static_cast<std::uint32_t>(from_place), now() + routing_backoff.most.count());
+  if (x.call->was_lost()) placed_.note_loss();
   // A node that was itself cut off loses all connections at once, and should wait until it knows
   // the state of its peers.
   const bool at_once = x.call->was_lost() && x.losses == 1 && x.call->waiting() == 0;
   if (!at_once || !send(x)) wait(std::move(x));
 }
 
-// ---- waiting requests ---------------------------------------------------------------------------
+// ---- waiting messages ---------------------------------------------------------------------------
 
 void keyed_group::router::wait(routed_request&& x) {
   const auto refuse_as_full = [&](std::string why, cause_kind kind = cause_kind::none) {
     record_failure({failure_type::refusal, *group_.cell_, why});
     give_up(std::move(x), errc::overloaded, cause_of_kind(kind, std::move(why), group_.path()));
   };
-  if (waiting_.size() >= most_waiting)
+  if (waiting_.size() - held_events_ >= most_waiting)
     return refuse_as_full(std::to_string(most_waiting) +
-                          " requests are already waiting for a node: " + why_none());
+                          " requests are already waiting for a node: " + why_none(x.call->key()));
   // One that may have been executed needs its retry, and its memory was in use already.
   if (!x.call->is_uncertain() && !budget_.fits(*x.what))
     return refuse_as_full(budget_.refusal_of(*x.what), budget_.kind_of_refusal(*x.what));
@@ -224,41 +227,70 @@ void keyed_group::router::wait(routed_request&& x) {
   const std::uint64_t order = x.call->order();
   if (!next_deadline_ || x.what->until < next_deadline_) next_deadline_ = x.what->until;
   wait_budget::share weight = budget_.take(weight_of(*x.what));
-  waiting_.emplace(order, waiting_request{std::move(x), std::move(weight)});
+  waiting_.emplace(order, waiting_message{std::move(x), nullptr, now(), std::move(weight)});
   set_alarm();
+}
+
+/// These two return false if the message keeps waiting. `is_blocked`: so does an earlier one for
+/// its key.
+bool keyed_group::router::serve_request(waiting_message& x, bool is_blocked) {
+  const bool is_refused = is_refusing() && !x.call->is_uncertain();
+  if (!is_refused && x.what->until - 1 > now()) {
+    const tick until = x.what->until;
+    if ((is_blocked || !send(x)) && !send_to_old_actor(x)) {
+      if (!next_deadline_ || until < next_deadline_) next_deadline_ = until;
+      return false;
+    }
+    --x.call->waiting();
+    return true;
+  }
+  --x.call->waiting();
+  // Fails just before the caller's deadline, so that the caller learns the reason.
+  const errc code = is_refused               ? errc::unreachable
+                    : x.call->is_uncertain() ? errc::timeout
+                                             : errc::expired;
+  cause_ptr why = make_cause(
+      is_refused ? held_back_refusal
+                 : "no node has served the key within the deadline: " + why_none(x.call->key()),
+      group_.path());
+  give_up(std::move(x), code, std::move(why));
+  return true;
+}
+
+bool keyed_group::router::serve_event(waiting_message& x, bool is_blocked) {
+  const placement::destination to = rules().route(x.call->key(), now());
+  if (is_refusing() ||
+      (to.what == route_kind::no_host && now() - x.since >= event_wait_for_host_ms))
+    discard(x.event, dead_letter_reason::stopped, *group_.cell_);
+  else if (is_blocked || to.what != route_kind::send ||
+           group_.cell_->state() == cell_state::stopping)
+    return false;
+  else forward_event(x.call->key(), x.event, to.node);
+  --x.call->waiting();
+  --held_events_;
+  return true;
 }
 
 void keyed_group::router::serve() {
   ledger_->awaited = !waiting_.empty();  // set before the retries, so that no reply is missed
+  awaits_reply_ = false;
   bool any = false;
-  const tick now = group_.cell_->now();
   next_deadline_ = 0;
-  std::unordered_set<const std::string*> blocked;  // keys with an earlier request still waiting
+  std::unordered_set<const std::string*> blocked;  // keys with an earlier message still waiting
   for (auto at = waiting_.begin(); at != waiting_.end();) {
-    routed_request& x = at->second;
+    waiting_message& x = at->second;
     const std::string* const key = &x.call->key();
-    if (hold_ == group_hold::held_back && elsewhere_.empty() && !x.call->is_uncertain()) {
-      --x.call->waiting();
-      give_up(std::move(x), errc::unreachable, make_cause(held_back_refusal, group_.path()));
-    } else if (x.what->until - 1 > now) {
-      if (blocked.contains(key) || !send(x)) {
-        blocked.insert(key);
-        if (!next_deadline_ || x.what->until < next_deadline_) next_deadline_ = x.what->until;
-        ++at;
-        continue;
-      }
-      --x.call->waiting();
+    const bool is_blocked = blocked.contains(key);
+    if (x.event ? serve_event(x, is_blocked) : serve_request(x, is_blocked)) {
+      any = true;
+      at = waiting_.erase(at);
     } else {
-      // Fails just before the caller's deadline, so that the caller learns the reason.
-      --x.call->waiting();
-      const errc code = x.call->is_uncertain() ? errc::timeout : errc::expired;
-      give_up(std::move(x), code,
-              make_cause("no node has served the key within the deadline: " + why_none(),
-                         group_.path()));
+      blocked.insert(key);
+      ++at;
     }
-    any = true;
-    at = waiting_.erase(at);
   }
+  // During a hand-over, each reply for another key would otherwise cost a pass over the queue.
+  if (!awaits_reply_) ledger_->awaited = false;
   if (any) rounds_ = 0;
   set_alarm();
   tell_if_empty();
@@ -266,10 +298,12 @@ void keyed_group::router::serve() {
 
 void keyed_group::router::set_alarm() {
   tick next = 0;
-  const tick now = group_.cell_->now();
-  if (!waiting_.empty()) next = now + pause_after(routing_backoff, rounds_ + 1, random_()).count();
-  if (!waiting_.empty() && next_deadline_) next = std::clamp(next_deadline_ - 1, now + 1, next);
-  if (passivate_at_ && (!next || passivate_at_ < next)) next = std::max(passivate_at_, now + 1);
+  const tick at = now();
+  if (!waiting_.empty()) next = at + pause_after(routing_backoff, rounds_ + 1, random_()).count();
+  if (!waiting_.empty() && next_deadline_)
+    next = std::max(std::min(next_deadline_ - 1, next), at + 1);
+  for (const tick due : {scan_at_, review_at_})
+    if (due && (!next || due < next)) next = std::max(due, at + 1);
   if (!next || (alarm_.previous && alarm_.until <= next)) return;
   alarm_.forget();
   alarm_.complete = false;
@@ -278,55 +312,19 @@ void keyed_group::router::set_alarm() {
 
 void keyed_group::router::on_alarm() {
   ++rounds_;
-  if (passivate_at_ && passivate_at_ <= group_.cell_->now()) {
-    passivate_remote_keys();
-    group_.start_always_on();
-    if (group_.limits_.always > 0 && !passivate_at_)
-      passivate_at_ = group_.cell_->now() + placement_check_interval;
-  }
+  if ((scan_at_ && scan_at_ <= now()) || (review_at_ && review_at_ <= now())) review();
   serve();
 }
 
-/// Passivates the actors whose keys other nodes serve. Their timers end with them, because only the
-/// sender of a request decides where a key is served.
-void keyed_group::router::passivate_remote_keys() {
-  passivate_at_ = 0;
-  const bool is_held_back = hold_ == group_hold::held_back;
-  if (elsewhere_.empty() && !is_held_back) return;
-  bool any_left = false;
-  group_.passivate_if([&](const std::string& key) {
-    const remote_group* owner = nullptr;
-    const bool leaves = leaving_ || is_held_back || (owner_of(key, owner) && owner);
-    any_left = any_left || leaves;
-    return leaves;
-  });
-  if (any_left)
-    passivate_at_ = group_.cell_->now() + (leaving_ ? drain_poll_interval : passivation_delay);
-}
-
-/// On a drained node, tells the registry once the actors have ended or no node can take over.
-void keyed_group::router::tell_if_empty() {
-  if (!leaving_ || told_empty_ || !registry_) return;
-  if (!group_.all_.empty() && !elsewhere_.empty()) return;
-  told_empty_ = true;
-  registry_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
-}
-
-void keyed_group::router::report_singleton_start(bool failed) const {
-  if (registry_)
-    registry_->send(
-        new event_node<singleton_start>({detail_ref::make<group_ref>(group_.cell_), failed}));
-}
-
-bool keyed_group::router::serves(const std::string& key) {
-  const remote_group* owner = nullptr;
-  return !leaving_ && !withdrawn_ && owner_of(key, owner) && !owner;
-}
-
-std::string keyed_group::router::why_none() const {
-  std::string text = "nodes that run the group: " + std::to_string(all_.size());
+std::string keyed_group::router::why_none(const std::string& key) {
+  std::string text = "nodes that run the group: " + std::to_string(rules().candidates().size());
   if (drained_ > 0) text += ", and drained: " + std::to_string(drained_);
   if (hold_ == group_hold::held_back) text += "; this node is held back";
+  const route_kind route = rules().route(key, now()).what;
+  if (route == route_kind::meeting) text += "; this node is still waiting to hear from its peers";
+  if (route == route_kind::moving) text += "; the actor is moving, and has not finished its work";
+  if (route == route_kind::vacant && group_.limits_.alone && !durable_)
+    text += "; no node that this one reaches holds the singleton's lease";
   if (durable_ && context_.last_request_id == 0)
     text += "; the store has not answered yet, or is not the cluster's: see `coppice status`";
   return text;
@@ -335,7 +333,7 @@ std::string keyed_group::router::why_none() const {
 group_state keyed_group::router::state() const {
   group_state s;
   for (std::size_t i = 0; i < ledger_->in_hand.size(); ++i)
-    (i == here ? s.in_hand : s.elsewhere) += ledger_->in_hand[i];
+    (i == placement::here ? s.in_hand : s.elsewhere) += ledger_->in_hand[i];
   s.waiting = static_cast<std::uint32_t>(waiting_.size());
   ledger_->describe(s);
   return s;

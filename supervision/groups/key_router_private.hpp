@@ -2,89 +2,112 @@
 #pragma once
 
 #include <coppice/actors/detail/wait_budget.hpp>
+#include <coppice/supervision/groups/departures_private.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
-#include <coppice/supervision/groups/detail/rendezvous.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/supervision/groups/placement_shell_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <random>
 #include <string>
-#include <vector>
 
 namespace coppice::detail {
 
-/// Routes the events of a keyed group that runs on several nodes. There is no key handover: each
-/// node sends to the node that it considers the owner, and the receiver serves the key unless it is
-/// draining. If two nodes serve one durable actor's key, they are slower but lose nothing; see
-/// docs/internals/groups.md.
-class keyed_group::router {
+/// Executes the `placement` of a keyed group that runs on several nodes: sends each message to its
+/// key's owner or holds it, and starts and stops the local actors whose keys move.
+class keyed_group::router final : placement_shell::owner {
  public:
   router(keyed_group& of, bool runs_here, bool durable);
-  ~router();
+  ~router() override;
 
   void take(std::string&& key, node* x, bool sent_on);
   void came_back(routed_request&& x, std::size_t from_place);
-  /// Retries the waiting requests.
+  /// Retries the waiting messages.
   void serve();
-  void update_nodes(group_peers&& elsewhere);
-  /// Whether the key's actor runs on this node.
-  bool serves(const std::string& key);
-  /// Called when one of the group's actors has ended.
-  void tell_if_empty();
-  void report_singleton_start(bool failed) const;
   group_state state() const;
 
+  // The local actors: key_hosting.cpp.
+  void update_nodes(group_peers&& elsewhere);
+  /// Whether the key's always-on actor runs on this node.
+  bool serves(const std::string& key) { return rules().serves(key, now()); }
+  void on_actor_ended();
+  /// `is_for_good`: false if it only has to get its lease again.
+  void on_singleton_ended(bool is_for_good);
+  void on_lease_news(std::uint64_t term);
+  void report_singleton_start(bool failed) const;
+
  private:
-  struct waiting_request : routed_request {
-    wait_budget::share weight;
+  /// A request, or a one-way message that uses `call` only for its key.
+  struct waiting_message : routed_request {
+    node* event = nullptr;
+    tick since = 0;
+    wait_budget::share weight{};
   };
   struct alarm : waiting {
     router* owner = nullptr;
   };
-  struct remote_group {
-    group_peer at;
-    std::uint64_t hash;
-    tick backoff_until = 0;  ///< set when it was unreachable, or was lost with a request
-  };
-  static constexpr std::size_t here = 0;  ///< this node's ledger index; remote nodes follow
 
-  static std::size_t place_of(const remote_group& r) { return 1 + r.at.node; }
-  /// Sets `owner` to the group that serves the key, or to null for the local group. Returns false
-  /// if none is available.
-  bool owner_of(const std::string& key, const remote_group*& owner);
-  void publish_stalls() const;
+  placement& rules() noexcept { return placed_.rules(); }
+  const placement& rules() const noexcept { return placed_.rules(); }
+  tick now() const noexcept { return group_.cell_->now(); }
+  bool is_refusing() const { return hold_ == group_hold::held_back && !rules().has_successor(); }
+
+  void take_event(std::string&& key, node* x);
+  void take_request(std::string&& key, request* x);
   bool send(routed_request& x);
+  bool forward(routed_request& x, std::uint32_t to);
+  void forward_event(const std::string& key, node* x, std::uint32_t to);
+  bool send_to_old_actor(waiting_message& x);
   void wait(routed_request&& x);
+  bool serve_request(waiting_message& x, bool is_blocked);
+  bool serve_event(waiting_message& x, bool is_blocked);
   void refuse(request* x, errc code, std::string why) const;
-  void on_alarm();
   void set_alarm();
-  void passivate_remote_keys();
-  std::string why_none() const;
+  void on_alarm();
+  std::string why_none(const std::string& key);
+  bool has_messages_to_finish() const override;
+
+  // key_hosting.cpp
+  void on_placement() override;
+  void accept(std::string&& key, node* x);
+  bool accepts(const std::string& key, const node& x);
+  void note_forwarded(const std::string& key, bool is_request);
+  void review();
+  void review_singleton();
+  void list_departures();
+  void schedule_scan(tick delay);
+  void publish_stalls();
+  void tell_if_empty();
 
   keyed_group& group_;
   node_context& context_;
   const bool runs_here_, durable_;
   const cell_ptr registry_;  ///< `/coppice.groups`; null: the node has no peers
-  const std::shared_ptr<group_ledger> ledger_;
+  const std::shared_ptr<group_ledger> ledger_;  ///< its places are the members' numbers
   const std::shared_ptr<pending_asks_by_key> pending_;
-  std::vector<remote_group> elsewhere_;
-  std::vector<serving_node> all_;  ///< this node, if it can serve, then `elsewhere_`
+  const std::shared_ptr<pending_asks_by_key> overtaking_;  ///< see `send_to_old_actor`
+  placement_shell placed_;
+  departures departures_{group_};
   std::uint32_t drained_ = 0;  ///< the number of other, drained nodes that run the group
-  bool leaving_ = false, ready_ = true, withdrawn_ = false, wrong_store_ = false;  ///< this node
+  bool leaving_ = false, wrong_store_ = false;  ///< this node
   group_hold hold_ = group_hold::none;
   bool told_empty_ = false;
-  std::uint64_t order_ = 0;  ///< of the last request
-  std::map<std::uint64_t, waiting_request> waiting_;  ///< by order
+  std::uint64_t order_ = 0;  ///< of the last message that was held or tracked
+  std::map<std::uint64_t, waiting_message> waiting_;  ///< by order
+  std::size_t held_events_ = 0;  ///< the one-way messages among them
+  bool awaits_reply_ = false;  ///< one of them waits behind a request in flight
   wait_budget budget_{*group_.cell_};
   tick next_deadline_ = 0;  ///< the earliest in `waiting_`
   std::uint32_t rounds_ = 0;  ///< consecutive retry rounds without progress
-  tick passivate_at_ = 0;  ///< when to passivate actors that other nodes serve; zero: none
+  tick scan_at_ = 0;  ///< when to look for actors that run on the wrong node; zero: never
+  tick review_at_ = 0;  ///< when to look at the departures again; zero: never
+  std::uint64_t scanned_view_ = 0;
+  bool was_agreed_ = false, knew_hosts_ = false;  ///< at the last review
   std::minstd_rand random_;
   alarm alarm_;
 };

@@ -12,6 +12,7 @@
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
+#include <coppice/supervision/groups/lease_news_private.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -209,6 +210,7 @@ void keyed_group::give(entry& to, node* x) const {
     return refuse(x, errc::moved, "an earlier request for this key is still in flight");
   // Only the actor knows whether its handler really waits.
   const bool may_be_cycle = waits_for(*to.actor, *r);
+  to.replies_due = std::max(to.replies_due, r->until);
   to.actor->ask(r);
   if (may_be_cycle) to.actor->tell(control::refuse_cycles);
 }
@@ -373,19 +375,6 @@ bool keyed_group::is_busy(const std::string& key) const {
   return found != all_.end() && !has_ended(found->second) && !is_idle(found->second);
 }
 
-/// Passivates matching actors that are idle. Always-on actors are stopped gracefully even if busy.
-void keyed_group::passivate_if(const std::function<bool(const std::string& key)>& leaves) {
-  for (auto at = by_age_.begin(); at != by_age_.end();) {
-    entry& e = **at++;
-    if (!leaves(*e.key) || e.leaving) continue;
-    if (has_ended(e)) {
-      forget(e);
-    } else if (limits_.always > 0 ? !has_delegated_work(*e.actor) : is_idle(e)) {
-      leave(e);
-    }
-  }
-}
-
 /// An actor that is waiting for its restart is removed at once, without a report.
 void keyed_group::leave(entry& e) {
   e.leaving = true;
@@ -449,15 +438,24 @@ void keyed_group::child_report(control_node& report) {
     return;
   }
   entry* const e = report.index < by_index_.size() ? by_index_[report.index] : nullptr;
+  if (report.type == &lease_news::type_record) {
+    if (router_ && e && e->actor == report.from && e->actor->incarnation() == report.incarnation)
+      router_->on_lease_news(static_cast<lease_news&>(report).term);
+    return;
+  }
   const bool failed = report.report == report_kind::start_failed;
   if (router_ && limits_.alone && e && !e->leaving &&
       (failed || report.report == report_kind::started))
     router_->report_singleton_start(failed);
   if (e && report.report != report_kind::started && e->actor == report.from) {
+    // A singleton that has crashed keeps its place, and its messages wait in its mailbox.
+    if (router_ && limits_.alone &&
+        (e->leaving || report.reason.what() == exit_reason::kind::renewed))
+      router_->on_singleton_ended(e->leaving);
     const bool is_back = limits_.always > 0 && serves(*e->key);  // the key has moved back
     if (e->leaving && e->buffered.empty() && !is_back) {
       forget(*e);
-      if (router_) router_->tell_if_empty();
+      if (router_) router_->on_actor_ended();
     } else if (e->leaving || limits_.always > 0) {
       send_reopen(*e->key);  // another node may serve an always-on actor by now
     }

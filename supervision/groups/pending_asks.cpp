@@ -11,6 +11,12 @@ bool pending_asks_by_key::has(const std::string& key) const {
   return !keys_.empty() && keys_.contains(key);
 }
 
+bool pending_asks_by_key::is_waiting(const std::string& key) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = keys_.find(key);
+  return found != keys_.end() && found->second.waiting > 0;
+}
+
 pending_ask::pending_ask(std::shared_ptr<pending_asks_by_key> by_key, std::string key,
                          std::uint64_t order, std::string_view from, const call_mark* delivery)
     : pending_(std::move(by_key)), order_(order), lane_(delivery ? delivery->lane : "") {

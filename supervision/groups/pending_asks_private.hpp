@@ -26,12 +26,14 @@ class pending_asks_by_key {
     std::uint32_t in_flight = 0;
     std::vector<std::uint64_t> open;  ///< the ids that await a reply, ascending
     bool broken = false;  ///< one has returned: the others must return or be answered first
-    std::uint32_t waiting = 0;  ///< requests not sent yet; only the group uses this
+    std::uint32_t waiting = 0;  ///< messages not sent yet; only the group uses this
   };
   using entry = std::unordered_map<std::string, key_state>::value_type;
 
   /// Whether any request is pending for the key.
   bool has(const std::string& key) const;
+  /// Whether a message for the key has not been sent yet. Only for the group.
+  bool is_waiting(const std::string& key) const;
 
  private:
   friend class pending_ask;

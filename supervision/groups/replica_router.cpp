@@ -33,7 +33,9 @@ group::router::router(group& of, const pool_setup& options)
       replicas_(of, options),
       sizer_(options.spec.copies, max_copies_, in_hand_),
       admission_(*of.cell_, options.spec.max_wait.count(), request_source::actors),
-      random_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)) {
+      random_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)),
+      placed_(*of.cell_, *this, placement_kind::replicas, options.spec.copies > 0,
+              options.spec.child.shutdown) {
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
   if (registry_)
@@ -46,6 +48,8 @@ group::router::~router() {
   for (const auto& [position, x] : wait_queue_)
     refuse(x.routed.what, errc::stopped,
            "the group ended while the request was waiting for a replica");
+  for (const held_event& x : held_events_)
+    discard(x.event, dead_letter_reason::stopped, *group_.cell_);
 }
 
 void group::router::refuse(request* x, errc code, std::string why, cause_kind kind) const {
@@ -76,7 +80,7 @@ candidate group::router::as_candidate(const remote_group& r) const {
       r.at.near ? locality::zone : locality::away,
       r.at.degraded || ledger_->is_shedding(place) ? condition::degraded : condition::healthy,
       ledger_->in_hand[place], r.refusals > 0 ? 1 : in_hand_ * capacity_of(r.at)};
-  if (r.backoff_until > now) c.how = condition::out;
+  if (r.backoff_until > now || (copies() == 0 && !placed_.rules().knows_hosts())) c.how = condition::out;
   // Overloaded nodes would pass their requests to each other, to wait twice. So a node with
   // replicas of its own only probes a peer that sheds.
   if (const tick shed_at = ledger_->shed_at[place]; shed_at != 0 && any_runs()) {
@@ -111,6 +115,7 @@ void group::router::update_nodes(group_peers&& elsewhere) {
   drained_ = elsewhere.drained;
   leaving_ = elsewhere.leaving;
   told_empty_ = false;
+  placed_.update(elsewhere.members);
   // Requests that the replicas have not started are sent elsewhere.
   for (std::size_t i = 0; leaving_ && i < copies(); ++i)
     if (cell* x = replicas_.at(i)) x->tell(control::give_back);
@@ -120,6 +125,7 @@ void group::router::update_nodes(group_peers&& elsewhere) {
 /// On a drained node, tells the registry once no requests from other nodes remain.
 void group::router::tell_if_empty() {
   if (!leaving_ || told_empty_ || !registry_) return;
+  if (!elsewhere_.empty() && !placed_.rules().may_release()) return;
   ledger_->awaited = true;
   const bool any = std::any_of(wait_queue_.begin(), wait_queue_.end(),
                                [](const auto& entry) { return entry.second.routed.what->remote; });
@@ -128,9 +134,16 @@ void group::router::tell_if_empty() {
   registry_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
 }
 
+bool group::router::has_messages_to_finish() const {
+  if (!leaving_ && copies() > 0) return false;
+  bool any = group_.cell_->depth() > 0 || (!held_events_.empty() && !placed_.rules().knows_hosts());
+  for (std::size_t i = 0; i < copies() && !elsewhere_.empty(); ++i)
+    if (const cell* x = replicas_.at(i)) any = any || x->depth() > 0;
+  return any;
+}
+
 // ---- one-way events -----------------------------------------------------------------------------
 
-/// If no replica is running, the event waits in the mailbox of one that is restarting.
 void group::router::route_event(node* event) {
   bool sent = false;
   for (std::size_t i = 0; event->type->copy && i < copies(); ++i)
@@ -140,25 +153,29 @@ void group::router::route_event(node* event) {
       sent = true;
     }
   if (sent) return destroy(event);
+  if (held_events_.empty() && try_route(event)) return;
+  if (registry_ && copies() == 0 && event->type->event->wire && !event->type->copy) hold(event);
+  else discard(event, dead_letter_reason::stopped, *group_.cell_);
+}
+
+/// If no replica is running, the event waits in the mailbox of one that is restarting.
+bool group::router::try_route(node* event) {
   refresh_candidates();
   for (candidate& c : all_) c.most = 0;
   std::size_t to = choose_for(event->type->event->wire && copies() == 0 && !event->type->copy);
   for (std::size_t i = 0; to == no_candidate && i < copies(); ++i)
     if (replicas_.at(i)) to = i;
-  if (to != no_candidate) {
-    (to < copies() ? replicas_.at(to) : detail_ref::get(elsewhere_[to - copies()].at.group))
-        ->send(event);
-    return;
-  }
-  group_.cell_->home().dead(dead_letter_reason::stopped, *event, group_.cell_);
-  destroy(event);
+  if (to == no_candidate) return false;
+  (to < copies() ? replicas_.at(to) : placed_.use(1 + elsewhere_[to - copies()].at.node))
+      ->send(event);
+  return true;
 }
 
 // ---- asks ---------------------------------------------------------------------------------------
 
 void group::router::route_event(request* x) {
   if (!add_asker_to_chain(x, *group_.cell_)) return;
-  if (!wait_queue_.empty() || !try_route({x})) return wait_for_replica(x);
+  if (!wait_queue_.empty() || !try_route(routed_request{x})) return wait_for_replica(x);
   sizer_.on_drained(group_.cell_->now());
   if (admission_.is_active()) serve();
 }
@@ -170,6 +187,7 @@ void group::router::answered(std::size_t place) {
 }
 
 void group::router::came_back(const routed_request& x, std::size_t from_place) {
+  if (x.losses > 0) placed_.note_loss();
   const tick now = group_.cell_->now();
   for (remote_group& r : elsewhere_) {
     if (place_of(r) != from_place) continue;
@@ -214,13 +232,15 @@ bool group::router::try_route(const routed_request& x) {
   }
   if (const std::size_t to = choose_for(may_leave(*x.what)); to != no_candidate) {
     const bool here = to < copies();
+    const std::uint32_t member = here ? placement::here : 1 + elsewhere_[to - copies()].at.node;
+    if (x.losses > 0 && !placed_.has_survived(member)) return false;
     if (here && in_hand_ > 0) sizer_.on_use(to, group_.cell_->now());
     if (admission_.is_active())
       admission_.on_start(
           std::accumulate(all_.begin(), all_.end(), std::uint32_t{1},
                           [](std::uint32_t n, const candidate& c) { return n + c.in_hand; }));
     begin_forwarding(x, ledger_, here ? to : place_of(elsewhere_[to - copies()]));
-    (here ? replicas_.at(to) : detail_ref::get(elsewhere_[to - copies()].at.group))->ask(x.what);
+    (here ? replicas_.at(to) : placed_.use(member))->ask(x.what);
     return true;
   }
   if (cycle && copies() == max_copies_) {

@@ -5,12 +5,14 @@
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/supervision/groups/detail/balancer.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/supervision/groups/placement_shell_private.hpp>
 #include <coppice/supervision/groups/pool_sizer_private.hpp>
 #include <coppice/supervision/groups/replica_queue_private.hpp>
 #include <coppice/supervision/groups/replica_set_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <random>
 #include <string>
@@ -21,10 +23,10 @@ namespace coppice::detail {
 /// Routes a group's events, and queues requests while no replica is free. Local replicas are
 /// preferred. A request from another node is never forwarded again; that node chooses where to
 /// retry.
-class group::router {
+class group::router final : placement_shell::owner {
  public:
   router(group& of, const pool_setup& options);
-  ~router();
+  ~router() override;
 
   void route_event(node* event);
   void route_event(request* x);
@@ -47,6 +49,17 @@ class group::router {
     std::uint32_t refusals = 0;  ///< consecutive; limits the node to one request until it replies
   };
 
+  /// A one-way message on a node that has no replicas, and knows no other node that has.
+  struct held_event {
+    node* event;
+    tick due;
+    wait_budget::share weight;
+  };
+
+  void on_placement() override { serve(); }
+  bool has_messages_to_finish() const override;
+  bool try_route(node* event);
+
   /// A request is not forwarded if it came from another node, or if its event has no wire name.
   static bool may_leave(const request& x) { return !x.remote && x.type->event->wire; }
   std::size_t copies() const noexcept { return replicas_.size(); }
@@ -64,6 +77,8 @@ class group::router {
 
   // Waiting requests: replica_waiting.cpp.
   void wait_for_replica(request* x);
+  void hold(node* event);
+  void serve_held_events();
   /// How long a node gets no requests after it has shed one.
   static constexpr tick shedding_peer_backoff = 250;
   bool shed_unless_in_time(const routed_request& x);
@@ -94,6 +109,8 @@ class group::router {
   std::minstd_rand random_;
   replica_queue wait_queue_;
   wait_budget budget_{*group_.cell_};
+  std::deque<held_event> held_events_;
+  placement_shell placed_;
   tick resized_at_ = 0;
   tick unchanged_since_ = 0;  ///< requests have waited for the same replicas since then
   /// The time and `core::saturated_time` since which the scheduler's load is judged.

@@ -62,7 +62,25 @@ void group::router::wait_for_replica(request* x) {
   serve();
 }
 
+void group::router::hold(node* event) {
+  if (held_events_.size() >= max_held_events || !budget_.fits(weight_of(*event)))
+    return discard(event, dead_letter_reason::overflow, *group_.cell_);
+  held_events_.push_back(
+      {event, group_.cell_->now() + event_wait_for_host_ms, budget_.take(weight_of(*event))});
+  set_alarm();
+}
+
+void group::router::serve_held_events() {
+  for (; !held_events_.empty(); held_events_.pop_front()) {
+    const held_event& first = held_events_.front();
+    if (try_route(first.event)) continue;
+    if (first.due > group_.cell_->now()) return;
+    discard(first.event, dead_letter_reason::stopped, *group_.cell_);
+  }
+}
+
 void group::router::serve() {
+  serve_held_events();
   // Set first, so that no reply is missed.
   ledger_->awaited = !wait_queue_.empty() || admission_.is_active() || sizer_.is_waiting();
   note_if_down();
@@ -137,6 +155,7 @@ void group::router::set_alarm() {
   std::optional<tick> first = sizer_.next_resize();
   const auto consider = [&first](tick at) { first = std::min(first.value_or(at), at); };
   if (replicas_.is_shrinking()) consider(resized_at_ + retirement_poll_interval);
+  if (!held_events_.empty()) consider(now + placement::poll_ms);
   if (!wait_queue_.empty()) {
     consider(wait_queue_.first_due()->second.due);
     if (std::any_of(all_.begin(), all_.end(), [](const candidate& c) { return c.is_blocked; }))

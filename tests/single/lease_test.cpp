@@ -107,6 +107,7 @@ TEST_CASE("two processes never may run a single at the same time, with clocks th
     for (; w.now < 120'000; ++w.now) {
       for (process& p : w.all) {
         if (w.any(20'000) == 0) p.stands_still_until = w.now + w.any(12'000);
+        if (w.any(10'000) == 0) p.held.reaches(static_cast<std::uint32_t>(1 + w.any(3)));
         if (w.any(40'000) == 0) p = w.begun(p.number);  // killed, and started again
         w.go_on(p);
       }
@@ -149,6 +150,47 @@ TEST_CASE("a single that is given back is taken at once") {
   CHECK(takes->record.term == 2);
 }
 
+TEST_CASE("a candidate that reaches more nodes asks for the lease, and gets it once it is released") {
+  lease holder{"a", lasts}, candidate{"b", lasts};
+  holder.reaches(1);
+  holder.has_read(0, {}, 1);
+  const lease_record held = holder.next(1).value().record;
+  holder.has_written(7, 1);
+  candidate.reaches(1);
+  candidate.has_read(7, held, 1);
+  candidate.has_read(8, held, 700);
+  CHECK_FALSE(candidate.next(800).value().writes);
+  candidate.reaches(2);
+  candidate.has_read(8, held, 800);
+  CHECK_FALSE(candidate.next(900).value().writes);  // the holder may have failed
+  candidate.has_read(9, held, 1'400);
+  const lease_record asked = candidate.next(1'400).value().record;
+  CHECK(asked.holder == "a");
+  candidate.has_written(10, 1'400);
+  CHECK(candidate.until() == 0);
+
+  holder.has_read(10, asked, 2'000);
+  REQUIRE(holder.must_yield());
+  CHECK(holder.next(2'000).value().record.holder == "a");  // it renews until it has stopped
+  const lease_record released = holder.give_back().record;
+  lease again{"a", lasts};
+  again.reaches(1);
+  again.has_read(11, released, 2'100);
+  CHECK_FALSE(again.next(2'200).value().writes);
+  candidate.has_read(11, released, 2'100);
+  CHECK(candidate.next(2'100).value().record.holder == "b");
+  again.has_read(11, released, 2'100 + lasts);  // the candidate has failed meanwhile
+  CHECK(again.next(2'100 + lasts).value().writes);
+}
+
+TEST_CASE("a holder of an earlier release is not asked for its lease") {
+  lease candidate{"b", lasts};
+  candidate.reaches(3);
+  candidate.has_read(7, {"a", 1, lasts}, 1);
+  candidate.has_read(8, {"a", 1, lasts}, 1'300);
+  CHECK_FALSE(candidate.next(1'400).value().writes);
+}
+
 TEST_CASE("a process that resumes after a takeover does not release its successor's lease") {
   lease old{"old", lasts};
   old.has_read(0, {}, 1);
@@ -177,7 +219,7 @@ TEST_CASE("only an idle singleton's lease is revoked, and no late renewal lets i
   CHECK_FALSE(held.enter());
 }
 
-TEST_CASE("a lease keeps the key and the bytes that releases 0.2 to 0.6 wrote") {
+TEST_CASE("a lease keeps the key and the bytes that each release wrote") {
   coppice::store::table rows;
   golden_rows::load(rows, "lease-rows.txt");
   const auto reads = [&rows](const std::string& path, const lease_record& expected) {
@@ -186,10 +228,13 @@ TEST_CASE("a lease keeps the key and the bytes that releases 0.2 to 0.6 wrote") 
     CHECK(found.holder == expected.holder);
     CHECK(found.term == expected.term);
     CHECK(found.lasts == expected.lasts);
+    CHECK(found.reach == expected.reach);
+    CHECK(found.wanted == expected.wanted);
     return value;
   };
-  const lease_record held{"alpha#42", 1'790'000'000'000'000, 5'000}, released{"", 7, 5'000};
-  CHECK(reads("/shop/held/0", held) == encode_lease(held));
-  CHECK(reads("/shop/released/0", released) == encode_lease(released));
+  const lease_record wanted{"alpha#42", 7, 5'000, 1, 2};
+  CHECK(reads("/shop/wanted/0", wanted) == encode_lease(wanted));
+  reads("/shop/held/0", {"alpha#42", 1'790'000'000'000'000, 5'000});  // up to 0.7
+  reads("/shop/released/0", {"", 7, 5'000});
   reads("/shop/early/0", {"alpha#42", 3, 0});  // builds before 0.2 stored no duration
 }

@@ -108,13 +108,15 @@ class lease_manager : public actor<acquire_lease, release_lease, poll_leases> {
     acquire_lease wanted;
     std::optional<reply_slot<lease_ptr>> slot;  ///< empty once answered
     std::uint64_t number;  ///< of this acquisition; replies for earlier ones are ignored
+    lease_time waits_since;
     lease_ptr held{};
-    bool asks = false, ends = false;
+    bool asks = false, ends = false, yields = false, has_warned = false;
   };
 
   void ask_next(const std::string& name, single& s);
   void give_back(const std::string& name, single& s);
   void apply_lease_state(single& s);
+  void warn_if_blocked(single& s);
 
   const store::address store_;
   const std::string me_;

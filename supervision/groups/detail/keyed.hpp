@@ -136,11 +136,13 @@ class keyed_group : public supervisor {
  private:
   class router;
   friend class router;
+  class departures;
   struct entry {
     const std::string* key = nullptr;
     cell_ptr actor;
     child_index index = no_child;
     tick asked_at = 0;
+    tick replies_due = 0;  ///< the latest deadline of the requests that it was given
     bool leaving = false;  ///< it is being passivated
     std::vector<node*> buffered;  ///< events that arrived during passivation
     std::list<entry*>::iterator place;  ///< in `by_age_`
@@ -169,7 +171,6 @@ class keyed_group : public supervisor {
   void on_alarm();
   void set_alarm();
   bool is_busy(const std::string& key) const;
-  void passivate_if(const std::function<bool(const std::string& key)>& leaves);
   void start_always_on();
   void send_reopen(std::string key);
   void leave(entry& e);

@@ -5,6 +5,7 @@
 #include <coppice/supervision/groups/detail/fault_switches.hpp>
 #include <coppice/supervision/groups/detail/index_witness.hpp>
 #include <coppice/supervision/groups/detail/internal_limits.hpp>
+#include <coppice/supervision/groups/detail/reachable_nodes.hpp>
 #include <coppice/supervision/groups/detail/serving_builds.hpp>
 #include <coppice/supervision/groups/detail/shard_stalls.hpp>
 
@@ -90,6 +91,9 @@ class node_context final : public core::extension {
   index_witness index_peers;
   serving_builds builds;
   shard_stalls stalls;
+  reachable_nodes reachable;
+  /// When a group first delayed its stop to finish its messages. Later groups share that time.
+  std::atomic<tick> finishing_since{0};
   fault_switches rules;
   internal_limits limits;
 

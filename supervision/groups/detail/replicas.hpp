@@ -19,6 +19,8 @@
 /// The group supervises its replicas and routes events to them.
 namespace coppice::detail {
 
+struct group_members;
+
 /// The same group on another node.
 struct group_peer {
   std::uint32_t node;  ///< a unique index, less than `max_nodes_per_group`
@@ -26,9 +28,7 @@ struct group_peer {
   std::uint32_t copies;
   bool near = false;  ///< in the same zone
   bool degraded = false;  ///< suspect or not ready: used only if no other node is available
-  std::string name{};  ///< of the node
   std::uint32_t max_copies = 0;  ///< that it can grow to; 0: it has a fixed size
-  std::uint32_t stalled_shards = 0;  ///< see `shard_stalls`
 };
 inline constexpr std::uint32_t max_nodes_per_group =
     256;  // the maximum number of nodes in a cluster
@@ -46,11 +46,9 @@ struct group_peers {
   std::vector<group_peer> all;
   bool leaving = false;  ///< this node is drained, so other nodes should take the work
   std::uint32_t drained = 0;  ///< the number of drained nodes that also run the group
-  bool ready = true;  ///< whether this node is ready; if not, other nodes avoid it
-  /// The group cannot work on this node: it has no store, or its singleton does not start here.
-  bool withdrawn = false;
   bool wrong_store = false;  ///< this node's store is not the cluster's
-  group_hold hold = group_hold::none;  ///< of a durable group, which is then also withdrawn
+  group_hold hold = group_hold::none;  ///< of a durable group
+  std::shared_ptr<const group_members> members{};  ///< null for a feed
   static constexpr auto priority = never_shed;
   using reply = done;
 };

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/wheel.hpp>
+
+#include <atomic>
+#include <cstdint>
+
+namespace coppice::detail {
+
+/// Follows the work that an actor has at one moment, and ignores what it begins later. An actor that
+/// always has a request open is never idle, but it does finish that work. See `cell::follow`.
+struct accepted_work {
+  /// Each stage includes what the previous one has begun: a message starts a handler, and a handler
+  /// leaves requests that have a continuation.
+  enum class stage : std::uint8_t { fresh, mailbox, handlers, continuations, finished };
+
+  /// Beside interleaved handlers, one that answers no request may be an endless background loop.
+  static constexpr tick background_handler_ms = 60'000;
+
+  std::atomic<stage> now{stage::fresh};  ///< any thread may read it
+  std::uint64_t last_message = 0;  ///< the value of `cell::handled` after the accepted messages
+  tick handlers_since = 0;
+};
+
+}  // namespace coppice::detail

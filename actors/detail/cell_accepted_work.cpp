@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/accepted_work_private.hpp>
+#include <coppice/actors/detail/cell_private.hpp>
+
+namespace coppice::detail {
+
+void cell::follow(accepted_work& work) noexcept {
+  using enum accepted_work::stage;
+  const auto for_each_wait = [this](auto visit) {
+    for (waiting* w = waiting_; w; w = w->next) visit(*w);
+    if (extras_) extras_->waits.for_each(visit);
+  };
+  if (work.now == fresh) {
+    work.last_message = handled() + depth();
+    work.handlers_since = now();
+    work.now = mailbox;
+  }
+  const bool skips_background =
+      type_->is_interleaved && now() - work.handlers_since >= accepted_work::background_handler_ms;
+  const auto counts = [skips_background](const turn& t) {
+    return !skips_background || !t.envelope || t.envelope->type->kind == node_kind::request;
+  };
+  if (work.now == mailbox) {
+    if (depth() > 0 && handled() < work.last_message) {
+      bool is_stuck = turns_ != nullptr;  // behind a background handler
+      for (const turn* t = turns_; t; t = t->next) is_stuck = is_stuck && !counts(*t);
+      if (!is_stuck) return;
+    }
+    for (turn* t = turns_; t; t = t->next) t->is_accepted = true;
+    work.now = handlers;
+  }
+  if (work.now == handlers) {
+    for (const turn* t = turns_; t; t = t->next)
+      if (t->is_accepted && counts(*t)) return;
+    for_each_wait([](waiting& w) { w.is_accepted = !w.waiter; });
+    work.now = continuations;
+  }
+  bool is_waiting = false;
+  for_each_wait([&is_waiting](const waiting& w) { is_waiting = is_waiting || w.is_accepted; });
+  if (!is_waiting) work.now = finished;
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/supervision/groups/departures_private.hpp>
+
+#include <coppice/actors/detail/ownership_private.hpp>
+#include <coppice/actors/detail/posted_call.hpp>
+
+#include <algorithm>
+
+namespace coppice::detail {
+
+namespace {
+
+/// For a handler that is still running when the actor's `shutdown` time has passed.
+constexpr tick last_handler_ms = 2'000;
+
+}  // namespace
+
+bool keyed_group::departures::advance(bool may_stop) {
+  bool has_new_actor = false;
+  for (auto next = all_.begin(); next != all_.end();) {
+    const auto each = next++;
+    auto& [key, d] = *each;
+    bool is_replaced = false;
+    if (const auto found = group_.all_.find(key); found != group_.all_.end()) {
+      entry& e = found->second;
+      if (has_ended(e)) {
+        group_.forget(e);
+      } else if (e.leaving) {
+        d.is_stopped = true;
+      } else if (d.is_stopped) {
+        is_replaced = has_new_actor = true;
+      } else if (may_stop && d.from <= group_.cell_->now() &&
+                 (group_.limits_.always > 0 ? has_finished_mailbox(e, d)
+                                            : has_finished_work(e, d))) {
+        d.is_stopped = true;
+        group_.leave(e);
+      }
+    }
+    if (is_replaced || !group_.all_.contains(key)) all_.erase(each);
+  }
+  return has_new_actor;
+}
+
+/// An always-on actor may never be idle. Its stop waits for the running handler.
+bool keyed_group::departures::has_finished_mailbox(const entry& e, departure& d) const {
+  const cell& actor = *e.actor;
+  if (d.stop_by == 0) d.stop_by = actor.now() + actor.shutdown_ms();
+  // One that waits for its lease or for a restart handles nothing.
+  const bool is_working =
+      actor.state() == cell_state::running || (actor.is_durable() && actor.incarnation() <= 1);
+  return !has_delegated_work(actor) &&
+         (!is_working || actor.depth() == 0 || actor.now() >= d.stop_by);
+}
+
+bool keyed_group::departures::has_finished_work(const entry& e, departure& d) const {
+  cell& actor = *e.actor;
+  const bool is_idle = group_.is_idle(e);
+  if (is_idle && actor.postponed_count() == 0) return true;
+  if (!d.work) d.work = std::make_shared<accepted_work>();
+  if (d.work->now != accepted_work::stage::finished) {
+    // An actor that blocks its thread would collect one call for each poll.
+    if (d.work.use_count() == 1)
+      incarnation_ref::post_to_address(actor,
+                                       [&actor, work = d.work]() noexcept { actor.follow(*work); });
+    return false;
+  }
+  const tick now = actor.now();
+  if (d.stop_by == 0) d.stop_by = now + actor.shutdown_ms();
+  // A request in a reply slot may be answered by any later work.
+  const bool may_owe_reply = !is_idle && actor.has_kept_request() && now < e.replies_due;
+  if (now < d.stop_by || may_owe_reply || has_delegated_work(actor)) return false;
+  incarnation_ref{actor}.post([&actor] {
+    if (actor.has_turns()) actor.stop(exit_reason::shutdown(), actor.now() + last_handler_ms, true);
+  });
+  return true;
+}
+
+std::vector<std::string_view> keyed_group::departures::keys() const {
+  std::vector<std::string_view> all;
+  all.reserve(all_.size());
+  for (const auto& [key, d] : all_) all.emplace_back(key);
+  return all;
+}
+
+bool keyed_group::departures::is_departing(const cell* actor) const {
+  if (!actor) return false;
+  const cell& top = topmost_owner(*actor);
+  if (top.parent() != group_.cell_ || top.index() >= group_.by_index_.size()) return false;
+  const entry* const e = group_.by_index_[top.index()];
+  return e && e->actor.get() == &top && all_.contains(*e->key);
+}
+
+bool keyed_group::departures::is_awaited(const request& x) const {
+  bool is_found = is_departing(x.asker());
+  for (const chain_link* l = x.chain; l && !is_found; l = l->next)
+    is_found = is_departing(l->who.get());
+  return is_found;
+}
+
+}  // namespace coppice::detail

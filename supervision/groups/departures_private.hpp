@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/accepted_work_private.hpp>
+#include <coppice/supervision/groups/detail/keyed.hpp>
+
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace coppice::detail {
+
+/// The local actors whose keys belong to other nodes. Each is stopped once it has finished its work.
+class keyed_group::departures {
+ public:
+  explicit departures(keyed_group& of) : group_(of) {}
+
+  /// The actor begins to finish no earlier than `from`. Does nothing if the key is listed already.
+  void add(const std::string& key, tick from) { all_.try_emplace(key, departure{from}); }
+  /// The actor has accepted more work, so it begins again.
+  void put_off(const std::string& key, tick from) { all_[key] = {from}; }
+  template <class Predicate>
+  void cancel_if(Predicate stays) {
+    std::erase_if(all_, [&stays](const auto& each) { return stays(each.first); });
+  }
+  /// Forgets the actors that have ended. If `may_stop`, stops those that have finished. Returns
+  /// true if a late message has started a new actor for one of the keys.
+  bool advance(bool may_stop);
+
+  bool empty() const noexcept { return all_.empty(); }
+  std::size_t size() const noexcept { return all_.size(); }
+  bool contains(const std::string& key) const { return all_.contains(key); }
+  std::vector<std::string_view> keys() const;
+  /// Whether one of these actors, or a child of one, has made the request or awaits its outcome.
+  bool is_awaited(const request& x) const;
+
+ private:
+  struct departure {
+    tick from;
+    tick stop_by = 0;  ///< zero: it has accepted work
+    std::shared_ptr<accepted_work> work{};
+    bool is_stopped = false;
+  };
+
+  bool has_finished_mailbox(const entry& e, departure& d) const;
+  bool has_finished_work(const entry& e, departure& d) const;
+  bool is_departing(const cell* actor) const;
+
+  keyed_group& group_;
+  std::map<std::string, departure> all_;
+};
+
+}  // namespace coppice::detail

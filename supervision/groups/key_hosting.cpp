@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The router's part as a host: which forwarded messages it accepts, and which actors it starts and
+// stops when keys move.
+#include <coppice/supervision/groups/key_router_private.hpp>
+
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/supervision/groups/lease_news_private.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+/// Without a hand-over, other nodes may route differently for a moment. An actor whose key has moved
+/// is therefore passivated only after this delay.
+constexpr tick passivation_delay = 1'000;
+/// A second instance of a singleton stays for this long after another node has last used it.
+constexpr tick spare_singleton_ms = 5'000;
+/// How often the group checks that its always-on actors are running on the right node.
+constexpr tick placement_check_interval = 10'000;
+/// How often departing actors are checked, unless there are thousands.
+constexpr tick departure_poll_interval = 10;
+
+const std::string singleton_key = "0";
+
+}  // namespace
+
+const node_type lease_news::type_record{&discard, nullptr, node_kind::control};
+
+// ---- forwarded messages -------------------------------------------------------------------------
+
+void keyed_group::router::accept(std::string&& key, node* x) {
+  const bool is_request = x->type->kind == node_kind::request;
+  if (accepts(key, *x)) {
+    note_forwarded(key, is_request);
+    group_.serve(std::move(key), x);
+  } else if (is_request) {
+    refuse(static_cast<request*>(x), errc::moved,
+           leaving_ ? "the node is being drained" : "the key has moved to another node");
+  } else {
+    take_event(std::move(key), x);
+  }
+}
+
+bool keyed_group::router::accepts(const std::string& key, const node& x) {
+  const bool is_request = x.type->kind == node_kind::request;
+  const bool is_drained = leaving_ && context_.rules.refuse_while_draining;
+  if (!rules().hands_over()) return !is_request || !is_drained;
+  if (group_.limits_.alone) {
+    const singleton_claim claim = rules().state().claim;
+    if (claim == singleton_claim::releasing) return !rules().may_release();
+    return !is_drained && (durable_ || claim == singleton_claim::running);
+  }
+  if (!is_request) return true;
+  if (is_drained && !rules().has_successor()) return false;
+  if (!rules().may_release() || (!is_drained && !rules().is_agreed())) return true;
+  const auto local = group_.all_.find(key);
+  return (local != group_.all_.end() && !local->second.leaving) || !rules().is_foreign(key, now());
+}
+
+/// Makes sure that an actor ends which a node with another view has used here.
+void keyed_group::router::note_forwarded(const std::string& key, bool is_request) {
+  const bool is_handed_over = rules().hands_over() && !group_.limits_.alone;
+  if (group_.limits_.alone) {
+    if (rules().state().claim != singleton_claim::none) return;
+    departures_.put_off(key, now() + (leaving_ ? 0 : spare_singleton_ms));
+    schedule_scan(0);
+  } else if (departures_.contains(key)) {
+    if (group_.limits_.always == 0 && !(is_handed_over && is_request))
+      departures_.put_off(key, now() + (leaving_ || is_handed_over ? 0 : passivation_delay));
+  } else if (leaving_) {
+    schedule_scan(departure_poll_interval);
+  } else if (group_.limits_.always == 0 && (durable_ || is_handed_over) &&
+             !group_.all_.contains(key) && rules().is_foreign(key, now())) {
+    schedule_scan(passivation_delay);
+  }
+}
+
+// ---- changes of the placement -------------------------------------------------------------------
+
+void keyed_group::router::update_nodes(group_peers&& elsewhere) {
+  hold_ = elsewhere.hold;
+  drained_ = elsewhere.drained;
+  told_empty_ = false;
+  leaving_ = elsewhere.leaving;
+  wrong_store_ = durable_ && elsewhere.wrong_store;
+  placed_.update(std::move(elsewhere.members));
+  departures_.cancel_if([this](const std::string& key) { return !rules().is_foreign(key, now()); });
+  if (!group_.limits_.alone && !rules().hands_over()) {
+    // These move without waiting for a request.
+    if (group_.limits_.always > 0 || hold_ == group_hold::held_back) list_departures();
+    scan_at_ = now() + (leaving_ ? 0 : passivation_delay);
+  }
+  on_placement();
+}
+
+void keyed_group::router::on_placement() {
+  review();
+  serve();
+}
+
+void keyed_group::router::schedule_scan(tick delay) {
+  if (scan_at_ && scan_at_ <= now() + delay) return;
+  scan_at_ = now() + delay;
+  set_alarm();
+}
+
+void keyed_group::router::list_departures() {
+  for (const auto& [key, e] : group_.all_)
+    if (rules().is_foreign(key, now())) departures_.add(key, now());
+}
+
+void keyed_group::router::review() {
+  const bool is_scan_due = scan_at_ && scan_at_ <= now();
+  if (is_scan_due) scan_at_ = 0;
+  review_at_ = 0;
+  if (group_.cell_->state() != cell_state::running) return;
+  const bool is_handed_over = rules().hands_over() && !group_.limits_.alone;
+  const bool has_agreed =
+      !std::exchange(was_agreed_, is_handed_over && rules().is_agreed()) && was_agreed_;
+  if (group_.limits_.alone) {
+    review_singleton();
+  } else if (!is_handed_over) {
+    if (is_scan_due) list_departures();
+  } else if (rules().may_release()) {
+    // While the nodes disagree, a node that cannot reach the owner keeps the actors that it uses.
+    const bool is_new_view = std::exchange(scanned_view_, rules().view()) != rules().view();
+    if (is_new_view || has_agreed || (is_scan_due && (was_agreed_ || leaving_))) list_departures();
+  }
+  if (!group_.limits_.alone && departures_.advance(rules().may_release()))
+    schedule_scan(leaving_ ? departure_poll_interval : passivation_delay);
+  if (!durable_ && !group_.limits_.alone && rules().state().is_sealed)
+    rules().on_kept_keys(is_handed_over ? departures_.keys() : std::vector<std::string_view>{},
+                         now());
+  if (group_.limits_.always > 0) {
+    if (is_scan_due) group_.start_always_on();
+    if (!std::exchange(knew_hosts_, rules().knows_hosts()) && knew_hosts_)
+      schedule_scan(passivation_delay);
+    schedule_scan(placement_check_interval);
+  }
+  if (!departures_.empty())
+    review_at_ = now() + departure_poll_interval + static_cast<tick>(departures_.size() / 100);
+  if (group_.has_shards_) publish_stalls();
+  placed_.publish();
+}
+
+void keyed_group::router::review_singleton() {
+  if (!rules().is_foreign(singleton_key, now()))
+    departures_.cancel_if([](const std::string&) { return true; });
+  else if (group_.all_.contains(singleton_key)) departures_.add(singleton_key, now());
+  placed_.publish();  // its flush may allow the release
+  if (departures_.advance(rules().may_release())) schedule_scan(departure_poll_interval);
+  const auto found = group_.all_.find(singleton_key);
+  if (found != group_.all_.end()) {
+    if (found->second.leaving) rules().on_release_required(now());
+    return;
+  }
+  if (!serves(singleton_key)) rules().on_released(now());
+  placed_.publish();
+  if (serves(singleton_key)) group_.start_always_on();
+}
+
+void keyed_group::router::on_actor_ended() {
+  if (departures_.size() < placement::max_kept_keys && (leaving_ || !departures_.empty())) {
+    review_at_ = now();
+    set_alarm();
+  }
+}
+
+void keyed_group::router::on_singleton_ended(bool is_for_good) {
+  if (is_for_good) rules().on_released(now());
+  else rules().on_lease(0, now());
+  review_at_ = now();
+  set_alarm();
+}
+
+void keyed_group::router::on_lease_news(std::uint64_t term) {
+  if (term == lease_news::wanted_elsewhere) rules().on_release_required(now());
+  else rules().on_lease(term, now());
+  on_placement();
+}
+
+// ---- reports ------------------------------------------------------------------------------------
+
+void keyed_group::router::publish_stalls() {
+  shard_stalls::hosts all{.is_singleton = group_.limits_.alone};
+  const placement::destination holder = rules().route(singleton_key, now());
+  const bool has_holder = all.is_singleton && holder.what == placement::destination::kind::send;
+  for (std::size_t i = 0; i < rules().candidates().size(); ++i) {
+    const std::uint32_t node = rules().candidate_nodes()[i];
+    if (has_holder && node != holder.node) continue;
+    all.nodes.push_back(rules().candidates()[i]);
+    all.stalled.push_back(placed_.stalled_shards(node));
+  }
+  context_.stalls.update(group_.cell_->id(), std::move(all));
+}
+
+/// On a drained node, tells the registry once nothing is left to hand over, or no node can take it.
+void keyed_group::router::tell_if_empty() {
+  if (!leaving_ || told_empty_ || !registry_) return;
+  if (rules().has_successor() && !(rules().state().is_sealed && group_.all_.empty())) return;
+  told_empty_ = true;
+  registry_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
+}
+
+void keyed_group::router::report_singleton_start(bool failed) const {
+  if (registry_)
+    registry_->send(
+        new event_node<singleton_start>({detail_ref::make<group_ref>(group_.cell_), failed}));
+}
+
+}  // namespace coppice::detail

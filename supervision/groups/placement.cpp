@@ -1,0 +1,254 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/supervision/groups/placement_private.hpp>
+
+#include <algorithm>
+#include <array>
+#include <limits>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+/// A suspect member will soon answer or become unreachable, so patience lasts longer meanwhile.
+constexpr tick patience_factor_for_suspects = 4;
+
+/// One host between two drains, or during one.
+std::uint64_t identity_of(const placement_member& m) {
+  return route_hash(m.name + '#' + std::to_string(m.epoch));
+}
+
+/// Covers only what a member announces itself, so nodes that reach the same members agree.
+std::uint64_t digest_of(const std::vector<placement_member>& members) {
+  std::uint64_t sum = 1;
+  for (const placement_member& m : members) {
+    std::string text = std::to_string(identity_of(m));
+    for (const bool flag :
+         {m.has_role, m.is_withdrawn, m.is_drained, m.state.claim == singleton_claim::releasing})
+      text.insert(text.begin(), flag ? '1' : '0');
+    sum += route_hash(text);
+  }
+  return sum;
+}
+
+std::uint32_t short_hash(std::string_view key) {
+  const std::uint64_t hash = route_hash(key);
+  return static_cast<std::uint32_t>(hash ^ (hash >> 32U));
+}
+
+bool lists(const placement_state& state, std::string_view key) {
+  return std::ranges::binary_search(state.kept, short_hash(key));
+}
+
+}  // namespace
+
+placement::placement(placement_kind kind, std::string id, placement_member self, tick now)
+    : kind_(kind), id_(std::move(id)), view_{.members = {std::move(self)}}, seen_at_(now) {
+  decide(now);
+}
+
+// ---- events -------------------------------------------------------------------------------------
+
+void placement::on_view(placement_view view, tick now) {
+  pass_time(now);
+  view.members.front().state = std::move(self().state);
+  view_ = std::move(view);
+  decide(now);
+}
+
+void placement::on_time(tick now) {
+  pass_time(now);
+  decide(now);
+}
+
+void placement::on_flushed(tick now) {
+  if (!knows_hosts_) return;
+  self().state.view = digest_;
+  on_time(now);
+}
+
+void placement::on_kept_keys(std::span<const std::string_view> keys, tick now) {
+  placement_state& own = self().state;
+  own.kept.clear();
+  own.keeps_many = keys.size() > max_kept_keys;
+  if (!own.keeps_many)
+    for (const std::string_view key : keys) own.kept.push_back(short_hash(key));
+  std::ranges::sort(own.kept);
+  on_time(now);
+}
+
+void placement::pass_time(tick now) {
+  const tick passed = std::min(now - std::exchange(seen_at_, now), 2 * poll_ms);
+  age_ += passed;
+  if (!knows_hosts_) return;
+  const bool has_suspect = std::ranges::any_of(view_.members, &placement_member::is_suspect);
+  stalled_for_ += has_suspect ? passed / patience_factor_for_suspects : passed;
+  vacant_for_ += state().lacks_holder ? passed : 0;
+  unserved_for_ += is_any_unserved_ ? passed : 0;
+}
+
+bool placement::needs_time() const noexcept {
+  const bool is_waiting = sealed_ < view_.members.size() && stalled_for_ < patience_ms;
+  const bool is_unserved = is_any_unserved_ && unserved_for_ < 2 * patience_ms;
+  return !knows_hosts_ || (is_waiting && !view_.has_earlier_release) || is_unserved;
+}
+
+// ---- decisions ----------------------------------------------------------------------------------
+
+void placement::decide(tick now) {
+  // One more poll lets a peer answer that has paused for exactly that long.
+  knows_hosts_ = knows_hosts_ || view_.has_met_peers || age_ > meeting_ms + poll_ms;
+  list_candidates();
+  if (is_singleton()) release_if_due(now);
+  follow_agreement();
+  if (is_singleton()) claim_if_due(now);
+  if (kind_ == placement_kind::plain_keys) follow_hand_over();
+}
+
+bool placement::is_degraded(const placement_member& m) const noexcept {
+  if (kind_ == placement_kind::plain_keys)
+    return !hands_over() && m.node != here && (m.is_suspect || !m.is_ready);
+  return m.is_suspect || (!m.is_ready && kind_ != placement_kind::plain_singleton);
+}
+
+void placement::list_candidates() {
+  std::uint64_t best_rank = std::numeric_limits<std::uint64_t>::max();
+  has_successor_ = false;
+  for (const placement_member& m : view_.members) {
+    if (is_host(m) && !is_degraded(m)) best_rank = std::min(best_rank, m.rank);
+    has_successor_ = has_successor_ || (m.node != here && is_host(m));
+  }
+  is_outranked_ = self().rank > best_rank;
+  // With no other node, messages wait here instead of becoming dead letters.
+  const bool is_own_candidate = self().has_role && !view_.is_held_back &&
+                                (!has_successor_ || (is_host(self()) && !is_outranked_));
+  candidates_.clear();
+  candidate_nodes_.clear();
+  is_degraded_.clear();
+  for (const placement_member& m : view_.members) {
+    if (m.node == here ? !is_own_candidate : !is_host(m)) continue;
+    is_degraded_.push_back(is_degraded(m) || m.rank > best_rank);
+    candidates_.push_back({route_hash(m.name), is_degraded_.back()});
+    candidate_nodes_.push_back(m.node);
+  }
+}
+
+void placement::follow_agreement() {
+  placement_state& own = self().state;
+  if (const std::uint64_t digest = digest_of(view_.members); digest != digest_) {
+    digest_ = digest;
+    own.is_sealed = false;
+    agreeing_ = sealed_ = 0;
+    stalled_for_ = 0;
+  }
+  const auto count = [this](bool needs_seal) {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(view_.members, [&](const placement_member& m) {
+          return m.state.view == digest_ && (m.state.is_sealed || !needs_seal);
+        }));
+  };
+  const std::size_t progress = agreeing_ + sealed_;
+  agreeing_ = count(false);
+  const bool acts_alone = stalled_for_ >= patience_ms || view_.has_earlier_release;
+  if (knows_hosts_ && (is_agreed() || acts_alone)) {
+    own.view = digest_;
+    // Any key may be kept, until `on_kept_keys` tells which.
+    if (!std::exchange(own.is_sealed, true)) own.keeps_many = kind_ == placement_kind::plain_keys;
+  }
+  sealed_ = count(true);
+  if (agreeing_ + sealed_ > progress && !acts_alone) stalled_for_ = 0;
+}
+
+/// Keys move only to a host that has joined, or away from one that is drained.
+void placement::follow_hand_over() {
+  const bool is_done =
+      knows_hosts_ && std::ranges::all_of(view_.members, [this](const placement_member& m) {
+        const bool is_sealed = m.state.view == digest_ && m.state.is_sealed;
+        return !m.has_role || (is_sealed && m.state.kept.empty() && !m.state.keeps_many);
+      });
+  std::set<std::uint64_t> settled;
+  unsettled_.clear();
+  for (const placement_member& m : view_.members) {
+    if (!m.has_role) continue;
+    const std::uint64_t identity = identity_of(m);
+    if (is_done || !hands_over() || settled_.contains(identity)) settled.insert(identity);
+    else unsettled_.push_back({route_hash(m.name)});
+  }
+  settled_ = std::move(settled);
+}
+
+// ---- answers ------------------------------------------------------------------------------------
+
+bool placement::is_avoided(std::uint32_t node, tick now) const {
+  const auto found = avoided_.find(node);
+  return found != avoided_.end() && found->second > now;
+}
+
+std::optional<std::uint32_t> placement::owner_of(std::string_view key, tick now) {
+  if (!avoided_.empty() && (kind_ != placement_kind::plain_keys || !hands_over())) {
+    std::erase_if(avoided_, [now](const auto& each) { return each.second <= now; });
+    for (std::size_t i = 0; i < candidates_.size(); ++i)
+      candidates_[i].degraded = is_degraded_[i] || avoided_.contains(candidate_nodes_[i]);
+  }
+  const std::size_t found = node_for(is_singleton() ? id_ : key, candidates_);
+  if (found == no_node) return std::nullopt;
+  return candidate_nodes_[found];
+}
+
+bool placement::is_moving(std::string_view key, std::uint32_t owner) const {
+  if (unsettled_.empty() || (owner == here && self().is_drained)) return false;
+  const auto index = std::ranges::find(candidate_nodes_, owner) - candidate_nodes_.begin();
+  // The key is affected if an unsettled member is its owner, or would be but for its drain.
+  const std::array rivals{unsettled_[node_for(key, unsettled_)],
+                          candidates_[static_cast<std::size_t>(index)]};
+  if (node_for(key, rivals) != 0) return false;
+  return std::ranges::any_of(view_.members, [&](const placement_member& m) {
+    if (!m.has_role) return false;
+    const bool is_sealed = m.state.view == digest_ && m.state.is_sealed;
+    return (!is_sealed && stalled_for_ < patience_ms) ||
+           (m.node != owner && (m.state.keeps_many || lists(m.state, key)));
+  });
+}
+
+std::optional<std::uint32_t> placement::keeper_of(std::string_view key) const {
+  for (const placement_member& m : view_.members)
+    if (m.node != here && lists(m.state, key)) return m.node;
+  return std::nullopt;
+}
+
+placement::destination placement::without_owner() const {
+  const bool is_expected = std::ranges::any_of(
+      view_.members, [](const placement_member& m) { return m.has_role && !m.is_drained; });
+  return {is_expected ? destination::kind::vacant : destination::kind::no_host};
+}
+
+placement::destination placement::route(std::string_view key, tick now) {
+  using enum destination::kind;
+  if (!knows_hosts_) return {meeting};
+  if (is_singleton() && hands_over()) return route_to_singleton(now);
+  const std::optional<std::uint32_t> owner = owner_of(key, now);
+  if (!owner) return without_owner();
+  if (is_avoided(*owner, now)) return {vacant};
+  return {is_moving(key, *owner) ? moving : send, *owner};
+}
+
+bool placement::serves(std::string_view key, tick now) {
+  if (is_singleton())
+    return state().claim == singleton_claim::waiting || state().claim == singleton_claim::running;
+  return knows_hosts_ && is_host(self()) && owner_of(key, now) == here;
+}
+
+bool placement::is_foreign(std::string_view key, tick now) {
+  if (view_.is_held_back) return true;
+  if (is_singleton())
+    return state().claim == singleton_claim::releasing ||
+           (state().claim == singleton_claim::none && has_successor_);
+  return has_successor_ && owner_of(key, now) != here;
+}
+
+bool placement::may_release() const noexcept {
+  if (!hands_over() || state().is_sealed) return true;
+  return is_singleton() && (is_yielding_ || state().claim == singleton_claim::none);
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/wheel.hpp>
+#include <coppice/supervision/groups/detail/rendezvous.hpp>
+#include <coppice/supervision/groups/placement_state_private.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace coppice::detail {
+
+enum class placement_kind : std::uint8_t {
+  replicas,  ///< they own nothing, so only the start and the agreement apply
+  plain_keys,
+  durable_keys,  ///< also the partitions of a queue
+  plain_singleton,
+  durable_singleton,
+};
+
+/// Decides, for one group on one node, who owns a key, when a key may move, and what must wait.
+/// Pure. Its output is `state`, which the node announces to its peers. docs/internals/placement.md
+/// has the rules.
+///
+/// A hand-over has three steps. Each member stops sending the moving keys' messages, and announces
+/// its new view. Once all views agree, a host *seals* its view, and lets those actors finish. The
+/// senders release a key's messages when no other host lists the key any more.
+class placement {
+ public:
+  static constexpr std::uint32_t here = 0;
+  /// How long a new group waits for silent peers.
+  static constexpr tick meeting_ms = 3'000;
+  /// How long members may disagree before each acts alone. It exceeds a pause that is no failure.
+  static constexpr tick patience_ms = 4'000;
+  /// While `needs_time`, `on_time` is due at this interval.
+  static constexpr tick poll_ms = 100;
+  static constexpr std::size_t max_kept_keys = 1'000;
+
+  struct destination {
+    enum class kind : std::uint8_t {
+      send,  ///< to `node`
+      meeting,  ///< this node does not know the group's hosts yet
+      moving,  ///< the key's old actor has to end first
+      vacant,  ///< the group has hosts, but none of them can serve now
+      no_host,
+    };
+    kind what = kind::no_host;
+    std::uint32_t node = here;
+  };
+
+  /// `id`: the group's, which places a singleton.
+  placement(placement_kind kind, std::string id, placement_member self, tick now);
+
+  // ---- events -----------------------------------------------------------------------------------
+  void on_view(placement_view view, tick now);
+  void on_time(tick now);
+  /// All that this node has routed before the latest change of `view` has arrived.
+  void on_flushed(tick now);
+  /// The node has just refused a connection, or was lost with a request.
+  void avoid(std::uint32_t node, tick until) { avoided_[node] = until; }
+  /// The keys that have an actor here, although another node owns them.
+  void on_kept_keys(std::span<const std::string_view> keys, tick now);
+  /// This node has got the singleton's lease with that term, or has lost it if the term is 0.
+  void on_lease(std::uint64_t term, tick now);
+  /// The singleton has begun to stop, or a node that reaches more nodes has asked for its lease.
+  void on_release_required(tick now);
+  /// The singleton has no actor on this node any more.
+  void on_released(tick now);
+
+  // ---- answers ----------------------------------------------------------------------------------
+  /// Where a message of this node's own senders goes.
+  destination route(std::string_view key, tick now);
+  /// The node that gets the key once it has moved.
+  std::optional<std::uint32_t> owner_of(std::string_view key, tick now);
+  /// The other node that is known to have the old actor of a moving key.
+  std::optional<std::uint32_t> keeper_of(std::string_view key) const;
+  /// Whether an always-on actor should run on this node.
+  bool serves(std::string_view key, tick now);
+  /// Whether the key's actor on this node has to end, once `may_release` holds.
+  bool is_foreign(std::string_view key, tick now);
+  bool may_release() const noexcept;
+
+  bool knows_hosts() const noexcept { return knows_hosts_; }
+  /// False: keys move at once, and a node serves whatever it is sent.
+  bool hands_over() const noexcept {
+    return kind_ != placement_kind::durable_keys && !view_.has_earlier_release;
+  }
+  /// All members route by this node's view.
+  bool is_agreed() const noexcept { return agreeing_ == view_.members.size(); }
+  /// Another node can take this one's keys.
+  bool has_successor() const noexcept { return has_successor_; }
+  bool needs_time() const noexcept;
+  std::uint64_t view() const noexcept { return digest_; }
+  const placement_state& state() const noexcept { return view_.members.front().state; }
+  const std::vector<placement_member>& members() const noexcept { return view_.members; }
+  /// The nodes among which keys are hashed, and their numbers.
+  const std::vector<serving_node>& candidates() const noexcept { return candidates_; }
+  const std::vector<std::uint32_t>& candidate_nodes() const noexcept { return candidate_nodes_; }
+
+ private:
+  placement_member& self() noexcept { return view_.members.front(); }
+  const placement_member& self() const noexcept { return view_.members.front(); }
+  bool is_singleton() const noexcept {
+    return kind_ == placement_kind::plain_singleton || kind_ == placement_kind::durable_singleton;
+  }
+  static bool is_host(const placement_member& m) noexcept {
+    return m.has_role && !m.is_withdrawn && !m.is_drained;
+  }
+  bool is_degraded(const placement_member& m) const noexcept;
+  bool is_avoided(std::uint32_t node, tick now) const;
+  destination without_owner() const;
+
+  void pass_time(tick now);
+  void decide(tick now);
+  void list_candidates();
+  void follow_agreement();
+  void follow_hand_over();
+  bool is_moving(std::string_view key, std::uint32_t owner) const;
+
+  // Singletons: placement_singleton.cpp.
+  const placement_member* find_holder() const;
+  void follow_holder();
+  void release_if_due(tick now);
+  void claim_if_due(tick now);
+  bool is_challenger() const;
+  destination route_to_singleton(tick now);
+
+  const placement_kind kind_;
+  const std::string id_;
+  placement_view view_;
+  tick seen_at_;
+  tick age_ = 0;  ///< like all durations here, without this node's own pauses
+  bool knows_hosts_ = false, has_successor_ = false;
+  bool is_outranked_ = false;
+  std::vector<serving_node> candidates_;
+  std::vector<std::uint32_t> candidate_nodes_;
+  std::vector<bool> is_degraded_;  ///< of each candidate, unless it is also avoided
+  std::map<std::uint32_t, tick> avoided_;
+
+  std::uint64_t digest_ = 0;
+  std::size_t agreeing_ = 0, sealed_ = 0;  ///< members, with `digest_`
+  tick stalled_for_ = 0;  ///< since one of those numbers last rose
+  std::set<std::uint64_t> settled_;  ///< the members whose arrival or drain moves no more keys
+  std::vector<serving_node> unsettled_;  ///< the other members with the role
+
+  std::uint64_t term_ = 0;
+  std::uint64_t rank_at_claim_ = 0;
+  bool is_yielding_ = false;
+  std::optional<placement_member> last_holder_;
+  bool has_lost_holder_ = false;  ///< it has become unreachable without a hand-over
+  tick vacant_for_ = 0, unserved_for_ = 0;  ///< this node, or any member, has had no holder
+  bool is_any_unserved_ = false;
+};
+
+}  // namespace coppice::detail

@@ -1,0 +1,157 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The rules of `placement` for singletons: who claims one, when it is released, and who gets its
+// messages.
+#include <coppice/supervision/groups/placement_private.hpp>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+/// How long a condition must last to be more than the delay of an announcement.
+constexpr tick settling_ms = 1'000;
+
+bool holds(const placement_member& m) {
+  return m.state.claim == singleton_claim::running || m.state.claim == singleton_claim::releasing;
+}
+
+bool hashes_higher(std::string_view id, const placement_member& a, const placement_member& b) {
+  return node_for(id, std::array{serving_node{route_hash(b.name)},
+                                 serving_node{route_hash(a.name)}}) == 1;
+}
+
+}  // namespace
+
+void placement::on_lease(std::uint64_t term, tick now) {
+  term_ = term;
+  on_time(now);
+}
+
+void placement::on_release_required(tick now) {
+  is_yielding_ = holds(self());
+  on_time(now);
+}
+
+void placement::on_released(tick now) {
+  term_ = 0;
+  is_yielding_ = false;
+  self().state.claim = singleton_claim::none;
+  on_time(now);
+}
+
+const placement_member* placement::find_holder() const {
+  const placement_member* best = nullptr;
+  for (const placement_member& m : view_.members) {
+    if (!holds(m)) continue;
+    if (!best || (m.state.generation != best->state.generation
+                      ? m.state.generation > best->state.generation
+                      : hashes_higher(id_, m, *best)))
+      best = &m;
+  }
+  return best;
+}
+
+void placement::release_if_due(tick now) {
+  using enum singleton_claim;
+  placement_state& own = self().state;
+  own.reach = view_.reach;
+  if (own.claim == none) return;
+  const bool has_lease = kind_ == placement_kind::durable_singleton || term_ != 0;
+  if (!has_lease) is_yielding_ = false;
+  if (term_ != 0) own.generation = term_;
+  own.claim = has_lease ? running : waiting;
+  const bool is_unfit = !is_host(self()) || self().rank > rank_at_claim_;
+  bool leaves = view_.is_held_back || is_yielding_;
+  if (!hands_over()) {
+    leaves = leaves || (has_successor_ && owner_of({}, now) != here);
+  } else {
+    const placement_member* const holder = find_holder();
+    const bool is_outdone = holder && holder->node != here && (has_lease || !is_challenger());
+    leaves = leaves || is_outdone || (is_unfit && has_successor_);
+  }
+  if (leaves) own.claim = has_lease ? releasing : none;
+}
+
+/// The node that reaches the most nodes asks for a lease from which some member is cut off.
+bool placement::is_challenger() const {
+  if (kind_ != placement_kind::plain_singleton || unserved_for_ < settling_ms) return false;
+  return std::ranges::none_of(view_.members, [this](const placement_member& m) {
+    if (m.node == here || m.is_suspect || (!is_host(m) && !holds(m))) return false;
+    if (m.state.reach != view_.reach) return m.state.reach > view_.reach;
+    return m.state.claim != singleton_claim::none || hashes_higher(id_, m, self());
+  });
+}
+
+void placement::follow_holder() {
+  const placement_member* const holder = find_holder();
+  const bool had_holder = !std::exchange(self().state.lacks_holder, knows_hosts_ && !holder);
+  if (holder) {
+    last_holder_ = *holder;
+    vacant_for_ = 0;
+  }
+  const auto is_last_holder = [this](const placement_member& m) {
+    return m.node == last_holder_->node && m.epoch == last_holder_->epoch;
+  };
+  has_lost_holder_ = !holder && last_holder_ &&
+                     last_holder_->state.claim == singleton_claim::running &&
+                     std::ranges::none_of(view_.members, is_last_holder);
+  is_any_unserved_ =
+      hands_over() && std::ranges::any_of(view_.members, [](const placement_member& m) {
+        return m.state.lacks_holder;
+      });
+  // A new vacancy counts from its own beginning.
+  if (!is_any_unserved_ || (!holder && had_holder)) unserved_for_ = 0;
+}
+
+void placement::claim_if_due(tick now) {
+  using enum singleton_claim;
+  follow_holder();
+  placement_state& own = self().state;
+  if (own.claim != none || !knows_hosts_ || !is_host(self()) || is_outranked_) return;
+  const bool is_chosen = owner_of({}, now) == here;
+  if (hands_over()) {
+    const bool is_expected_elsewhere =
+        std::ranges::any_of(view_.members, [this](const placement_member& m) {
+          // Nodes that start together reach their store at slightly different times.
+          const bool is_starting = m.is_withdrawn && age_ < settling_ms;
+          return is_starting || (m.state.claim == waiting && !m.is_suspect);
+        });
+    const bool is_vacant =
+        own.lacks_holder && !is_expected_elsewhere && (has_lost_holder_ || own.is_sealed);
+    if (!(is_chosen && is_vacant) && !is_challenger()) return;
+  } else if (!is_chosen) {
+    return;
+  }
+  rank_at_claim_ = self().rank;
+  own.claim = kind_ == placement_kind::durable_singleton || term_ != 0 ? running : waiting;
+  // After a partition, the instance of a minority gives way to the one that it could not reach.
+  constexpr std::uint64_t first_generation = 1'000;
+  own.generation = term_ != 0                                     ? term_
+                   : !last_holder_                                ? first_generation
+                   : 2 * view_.reach < last_holder_->state.reach ? last_holder_->state.generation - 1
+                                                                  : last_holder_->state.generation + 1;
+  follow_holder();
+}
+
+placement::destination placement::route_to_singleton(tick now) {
+  using enum destination::kind;
+  const placement_member* const holder = find_holder();
+  const bool is_durable = kind_ == placement_kind::durable_singleton;
+  const bool is_last_resort = self().has_role && self().is_drained && !has_successor_;
+  if (holder) {
+    if (holder->state.claim == singleton_claim::releasing) return {moving, holder->node};
+    if (holder->node == here) return {send};
+    if (!holder->is_drained && !is_avoided(holder->node, now)) return {send, holder->node};
+  }
+  if (is_last_resort && !view_.is_held_back && (is_durable || !holder)) return {send};
+  // The store lets any node serve a durable singleton, so its callers need not wait for a claim.
+  if (is_durable && !holder && (has_lost_holder_ || vacant_for_ >= patience_ms + settling_ms))
+    if (const auto owner = owner_of({}, now); owner && !is_avoided(*owner, now))
+      if (*owner != here || is_host(self())) return {send, *owner};
+  return without_owner();
+}
+
+}  // namespace coppice::detail

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+/// The inputs of `placement`: what each node has announced about one group.
+namespace coppice::detail {
+
+/// What a node does about a singleton. Sent between nodes, so values may only be appended.
+///
+///     none --> waiting --> running <--> releasing --> none
+enum class singleton_claim : std::uint8_t {
+  none,
+  waiting,  ///< for the lease; a durable singleton skips this
+  running,
+  releasing,  ///< it finishes its mailbox and stops, while new messages wait for its successor
+};
+
+/// A node's part in the placement of one group. Sent between nodes, so fields may only be appended.
+struct placement_state {
+  /// Identifies the members by which the node routes. All that it has routed earlier has arrived.
+  std::uint64_t view = 0;
+  /// The node expects no more messages for keys that it does not own in `view`.
+  bool is_sealed = false;
+  std::vector<std::uint32_t> kept{};  ///< the sorted hashes of such keys that still have an actor
+  bool keeps_many = false;  ///< there are too many of them for `kept`
+  singleton_claim claim = singleton_claim::none;
+  std::uint64_t generation = 0;  ///< of two nodes that run a singleton, the higher one keeps it
+  std::uint32_t reach = 0;  ///< for a singleton: the nodes that this one reaches, including itself
+  bool lacks_holder = false;  ///< it reaches no node that runs the singleton
+
+  bool operator==(const placement_state&) const = default;
+};
+
+/// A reachable node that runs or calls the group.
+struct placement_member {
+  std::uint32_t node = 0;  ///< 0 for this node, and otherwise 1 + the peer's index
+  std::string name{};
+  std::uint64_t epoch = 0;  ///< changes when the group starts there, and with each drain or undrain
+  bool has_role = false;
+  bool is_withdrawn = false;  ///< it has the role, but no store, or its build is held back
+  bool is_drained = false;
+  bool is_ready = true;
+  bool is_suspect = false;
+  std::uint64_t rank = 0;  ///< see `start_failures`
+  placement_state state{};  ///< ignored for this node
+};
+
+struct placement_view {
+  std::vector<placement_member> members{};  ///< this node first
+  bool has_met_peers = false;  ///< each peer has announced its groups, or is unreachable
+  bool has_earlier_release = false;  ///< a peer of release 0.7 or earlier, which only hashes
+  bool is_held_back = false;  ///< this node must not run the group even as a last resort
+  std::uint32_t reach = 1;
+};
+
+}  // namespace coppice::detail
