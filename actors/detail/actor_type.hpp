@@ -88,6 +88,9 @@ struct factory_type {
   /// No incarnation will follow soon: puts the events that were kept for one back into the mailbox,
   /// which is about to be dropped. `final`: the address ends. Null: nothing is kept.
   void (*return_events)(const void* factory, cell& here, bool final) noexcept = nullptr;
+  /// Whether a one-way event has left the mailbox, but may have to be handled again. Only on the
+  /// thread that runs the cell. Null: never.
+  bool (*has_uncommitted_events)(const void* factory) noexcept = nullptr;
 };
 
 /// Which factory, and where it is now; the cell that is made of it moves it.

@@ -289,6 +289,8 @@ class cell {
   void set_ownership(std::unique_ptr<ownership> made);
   /// Whether a coroutine handler has begun and not ended.
   bool has_turns() const noexcept { return turns_ != nullptr; }
+  /// Whether the end of the address would lose a one-way message.
+  bool has_unfinished_events() noexcept;
   /// Advances `work` past all that the actor has finished.
   void follow(accepted_work& work) noexcept;
   /// See postpone.hpp.

@@ -4,6 +4,13 @@
 
 namespace coppice::detail {
 
+bool cell::has_unfinished_events() noexcept {
+  if (state() == cell_state::ended) return false;
+  for (const node* x = peek_mailbox(); x; x = x->next)
+    if (x->type->kind == node_kind::event) return true;
+  return factory_->has_uncommitted_events && factory_->has_uncommitted_events(factory());
+}
+
 void cell::follow(accepted_work& work) noexcept {
   using enum accepted_work::stage;
   const auto for_each_wait = [this](auto visit) {

@@ -55,6 +55,11 @@ void durable_place::return_events(cell& here, bool final) noexcept {
   if (final) abandon_sent(here);
 }
 
+bool durable_place::has_uncommitted_events() const noexcept {
+  return sent.has_one_way_event() || unsent.has_one_way_event() ||
+         (running && (running->sent_.has_one_way_event() || running->unsent_.has_one_way_event()));
+}
+
 void durable_place::abandon_sent(cell& here) noexcept {
   while (deferred_output* const x = sent.pop()) {
     node* const event = x->take_back();

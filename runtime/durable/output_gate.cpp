@@ -25,6 +25,12 @@ std::string stored_reply_conflict(reader from, const schema* own) {
 
 }  // namespace
 
+bool output_list::has_one_way_event() const noexcept {
+  for (const deferred_output* x = first_; x; x = x->next)
+    if (x->event() && x->event()->type->kind == node_kind::event) return true;
+  return false;
+}
+
 output_list output_list::left_behind() noexcept {
   output_list kept;
   while (deferred_output* const x = pop()) {

@@ -50,11 +50,13 @@ persister::persister(cell& here, state_codec state, reply_schemas replies, bool 
       shared_(context_.nodes > 1),
       commits_(shared_ && context_.rules.confirm_reads),
       stored_(*this, dedup_.outbox, place_->scope) {
+  place_->running = this;
   commit_.owner = this;
   commit_.resume = [](waiting& w) { static_cast<commit_wait&>(w).owner->on_store_reply(); };
 }
 
 persister::~persister() {
+  place_->running = nullptr;
   commit_.forget();
   drop_answer(commit_);
   if (!commits_.is_loaded()) return;  // what the previous incarnation left goes to the next one

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
+#include <coppice/supervision/groups/key_router_private.hpp>
 
 #include <algorithm>
 
@@ -41,29 +42,43 @@ bool keyed_group::departures::advance(bool may_stop) {
   return has_new_actor;
 }
 
-/// An always-on actor may never be idle. Its stop waits for the running handler.
+/// Has `advance_work` called on the actor's thread, until it has finished the work.
+template <class F>
+bool keyed_group::departures::is_finished(cell& actor, departure& d, F advance_work) const {
+  if (!d.work) d.work = std::make_shared<accepted_work>();
+  if (d.work->now == accepted_work::stage::finished) return true;
+  if (d.work.use_count() > 1) return false;  // the actor blocks its thread
+  incarnation_ref::post_to_address(actor, [advance_work, work = d.work, &group = group_,
+                                           to = incarnation_ref{*group_.cell_}]() noexcept {
+    advance_work(*work);
+    if (work->now == accepted_work::stage::finished)
+      to.post([&group] { group.router_->review_soon(); });
+  });
+  return false;
+}
+
+/// An always-on actor may never be idle. Its stop waits for the running handler, and returns the
+/// remaining requests to their senders.
 bool keyed_group::departures::has_finished_mailbox(const entry& e, departure& d) const {
-  const cell& actor = *e.actor;
+  cell& actor = *e.actor;
   if (d.stop_by == 0) d.stop_by = actor.now() + actor.shutdown_ms();
-  // One that waits for its lease or for a restart handles nothing.
-  const bool is_working =
-      actor.state() == cell_state::running || (actor.is_durable() && actor.incarnation() <= 1);
-  return !has_delegated_work(actor) &&
-         (!is_working || actor.depth() == 0 || actor.now() >= d.stop_by);
+  if (has_delegated_work(actor)) return false;
+  if (actor.now() >= d.stop_by) return true;
+  const bool is_running = actor.state() == cell_state::running;
+  // One that waits for its lease must not get it any more.
+  if (!actor.is_durable()) return !is_running || actor.depth() == 0;
+  if (group_.limits_.alone && is_running && actor.depth() > 0) return false;
+  // The next owner may already write the record, so a commit can take several incarnations.
+  return is_finished(actor, d, [&actor](accepted_work& work) {
+    if (!actor.has_unfinished_events()) work.now = accepted_work::stage::finished;
+  });
 }
 
 bool keyed_group::departures::has_finished_work(const entry& e, departure& d) const {
   cell& actor = *e.actor;
   const bool is_idle = group_.is_idle(e);
   if (is_idle && actor.postponed_count() == 0) return true;
-  if (!d.work) d.work = std::make_shared<accepted_work>();
-  if (d.work->now != accepted_work::stage::finished) {
-    // An actor that blocks its thread would collect one call for each poll.
-    if (d.work.use_count() == 1)
-      incarnation_ref::post_to_address(actor,
-                                       [&actor, work = d.work]() noexcept { actor.follow(*work); });
-    return false;
-  }
+  if (!is_finished(actor, d, [&actor](accepted_work& work) { actor.follow(work); })) return false;
   const tick now = actor.now();
   if (d.stop_by == 0) d.stop_by = now + actor.shutdown_ms();
   // A request in a reply slot may be answered by any later work.

@@ -44,6 +44,8 @@ class keyed_group::departures {
     bool is_stopped = false;
   };
 
+  template <class F>
+  bool is_finished(cell& actor, departure& d, F advance_work) const;
   bool has_finished_mailbox(const entry& e, departure& d) const;
   bool has_finished_work(const entry& e, departure& d) const;
   bool is_departing(const cell* actor) const;

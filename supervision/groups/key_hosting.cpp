@@ -47,6 +47,9 @@ void keyed_group::router::accept(std::string&& key, node* x) {
 bool keyed_group::router::accepts(const std::string& key, const node& x) {
   const bool is_request = x.type->kind == node_kind::request;
   const bool is_drained = leaving_ && context_.rules.refuse_while_draining;
+  // A partition that runs beside its owner would lose most conflicts, and then the message.
+  if (!is_request && group_.limits_.always > 0 && !group_.limits_.alone)
+    return !rules().knows_hosts() || !rules().is_foreign(key, now());
   if (!rules().hands_over()) return !is_request || !is_drained;
   if (group_.limits_.alone) {
     const singleton_claim claim = rules().state().claim;
@@ -135,6 +138,9 @@ void keyed_group::router::review() {
     rules().on_kept_keys(is_handed_over ? departures_.keys() : std::vector<std::string_view>{},
                          now());
   if (group_.limits_.always > 0) {
+    group_.at_home_.clear();
+    for (std::uint32_t i = 0; i < group_.limits_.always; ++i)
+      if (serves(std::to_string(i))) group_.at_home_.push_back(i);
     if (is_scan_due) group_.start_always_on();
     if (!std::exchange(knew_hosts_, rules().knows_hosts()) && knew_hosts_)
       schedule_scan(passivation_delay);
@@ -162,11 +168,17 @@ void keyed_group::router::review_singleton() {
   if (serves(singleton_key)) group_.start_always_on();
 }
 
-void keyed_group::router::on_actor_ended() {
-  if (departures_.size() < placement::max_kept_keys && (leaving_ || !departures_.empty())) {
-    review_at_ = now();
-    set_alarm();
-  }
+bool keyed_group::router::lets_depart(const std::string& key) {
+  if (!rules().is_foreign(key, now())) return false;
+  departures_.add(key, now());
+  review_soon();
+  return true;
+}
+
+void keyed_group::router::review_soon() {
+  if (departures_.size() >= placement::max_kept_keys || (!leaving_ && departures_.empty())) return;
+  review_at_ = now();
+  set_alarm();
 }
 
 void keyed_group::router::on_singleton_ended(bool is_for_good) {

@@ -35,7 +35,10 @@ class keyed_group::router final : placement_shell::owner {
   void update_nodes(group_peers&& elsewhere);
   /// Whether the key's always-on actor runs on this node.
   bool serves(const std::string& key) { return rules().serves(key, now()); }
-  void on_actor_ended();
+  /// Lets an always-on actor finish and end if another node owns its key. False: none does.
+  bool lets_depart(const std::string& key);
+  /// A departing actor has finished its work, or has ended.
+  void review_soon();
   /// `is_for_good`: false if it only has to get its lease again.
   void on_singleton_ended(bool is_for_good);
   void on_lease_news(std::uint64_t term);

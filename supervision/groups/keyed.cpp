@@ -455,7 +455,7 @@ void keyed_group::child_report(control_node& report) {
     const bool is_back = limits_.always > 0 && serves(*e->key);  // the key has moved back
     if (e->leaving && e->buffered.empty() && !is_back) {
       forget(*e);
-      if (router_) router_->on_actor_ended();
+      if (router_) router_->review_soon();
     } else if (e->leaving || limits_.always > 0) {
       send_reopen(*e->key);  // another node may serve an always-on actor by now
     }
@@ -475,7 +475,7 @@ void keyed_group::on(const reopen& r) {
     return;
   }
   if (!e.leaving) {
-    if (!serves(r.key)) leave(e);
+    if (!serves(r.key) && !(router_ && router_->lets_depart(r.key))) leave(e);
     return;
   }
   if (supervises(e)) return;  // another `reopen` will follow

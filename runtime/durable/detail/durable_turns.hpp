@@ -112,6 +112,9 @@ struct durable_turns {
     static void return_events(const void* self, cell& here, bool final) noexcept {
       static_cast<const factory*>(self)->place->return_events(here, final);
     }
+    static bool has_uncommitted_events(const void* self) noexcept {
+      return static_cast<const factory*>(self)->place->has_uncommitted_events();
+    }
     static const factory_type record;
   };
 
@@ -446,7 +449,7 @@ struct durable_turns {
 
 template <class T, class... As>
 constinit const factory_type durable_turns::factory<T, As...>::record{
-    sizeof(factory), alignof(factory), &construct, &move, &destroy, nullptr, &return_events};
+    sizeof(factory), alignof(factory), &construct, &move, &destroy, nullptr, &return_events, &has_uncommitted_events};
 
 }  // namespace detail
 

@@ -64,6 +64,7 @@ class output_list {
   }
 
   bool empty() const noexcept { return !first_; }
+  bool has_one_way_event() const noexcept;
   void add(deferred_output* x) noexcept {
     x->next = nullptr;
     (last_ ? last_->next : first_) = x;

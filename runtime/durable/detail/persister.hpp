@@ -27,6 +27,7 @@ class key_lookahead;
 class node_context;
 class outbox_buffer;
 struct receiver;
+class persister;
 struct actor_rows;
 struct group_rows;
 
@@ -39,6 +40,8 @@ struct durable_place {
   void return_events(cell& here, bool final) noexcept;
   /// Drops `sent`, whose commit may have been written. Its requests fail with `timeout`.
   void abandon_sent(cell& here) noexcept;
+  /// See `factory_type::has_uncommitted_events`.
+  bool has_uncommitted_events() const noexcept;
 
   std::string key;
   std::string record;  ///< its key in the store
@@ -46,6 +49,8 @@ struct durable_place {
   std::uint8_t shard = 0;  ///< the number of `at`
   consumer_scope scope = consumer_scope::one_key;
   std::shared_ptr<const group_rows> rows;  ///< null for a partition
+
+  const persister* running = nullptr;  ///< of the current incarnation
 
   // Left by the previous incarnation, if it crashed.
   output_list sent;  ///< waited for a commit in flight; the record shows whether that succeeded
@@ -276,6 +281,8 @@ class persister {
       void await_resume() const noexcept {}
     };
   };
+
+  friend struct durable_place;
 
   // persister_load.cpp
   result<void> decode_record(const stored_record& record, const store::record& found);
