@@ -2,6 +2,7 @@
 #include <coppice/supervision/children.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/supervision/group_declarations_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/modes/mode_watcher_private.hpp>
 
@@ -238,6 +239,7 @@ detail::cell* children::add_supervisor(child_spec spec, builder build) {
   constexpr const detail::factory_type& made_by =
       detail::factory_type_of<supervisor, detail::supervisor_place, builder>;
   const auto below = book_below(spec.id, type, made_by);
+  below->is_from_builders = book_.is_from_builders || !parent_.parent();
   detail::factory<supervisor, detail::supervisor_place, builder> factory{
       {detail::supervisor_place{scope_, below, false, nullptr}, std::move(build)}};
   return add_cell(type, {&made_by, &factory}, detail::as_supervisor(std::move(spec)), below);
@@ -273,7 +275,18 @@ detail::cell* children::add_group(const detail::actor_type& type, const group_sp
   const child_spec own{.id = spec.id,
                        .capacity = detail::lane::max_capacity,
                        .mailbox_bytes = spec.child.mailbox_bytes};
-  return add_cell(type, {&made_by, &factory}, detail::as_supervisor(own), below);
+  return declare_group(add_cell(type, {&made_by, &factory}, detail::as_supervisor(own), below),
+                       spec, false);
+}
+
+/// The group's address book lasts as long as its address, and as a blueprint that can add it again.
+detail::cell* children::declare_group(detail::cell* group, const group_spec& spec,
+                                      bool is_singleton) {
+  detail::node_context& context = detail::context_of(parent_);
+  context.get_or_create(context.declarations)
+      .add({group->path(), spec.role, is_singleton, parent_.parent() && !book_.is_from_builders},
+           book_.below.at(static_cast<std::uint32_t>(book_.cells.size() - 1)));
+  return group;
 }
 
 detail::cell* children::add_guard(const detail::actor_type& type, const guard_spec& spec,
@@ -304,7 +317,8 @@ detail::mode_flag children::mode(const mode_spec& spec) {
 
 supervisor_ref children::supervise(child_spec spec, builder build) {
   if (!build) refuse_empty(spec.id);
-  if (auto* const nested = detail::context_of(parent_).nested_builders) nested->push_back(build);
+  if (auto* const nested = detail::context_of(parent_).nested_builders)
+    nested->push_back({parent_.path() + '/' + spec.id, build});
   return detail_ref::make<supervisor_ref>(add_supervisor(std::move(spec), std::move(build)));
 }
 

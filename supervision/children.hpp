@@ -691,6 +691,8 @@ class children {
   std::uint32_t copies_here(const group_spec& spec) const;
   detail::cell* add_group(const detail::actor_type& type, const group_spec& spec, builder build,
                           detail::replica_maker make_extra);
+  /// Records the child that was added last as a group of this node, and returns it.
+  detail::cell* declare_group(detail::cell* group, const group_spec& spec, bool is_singleton);
   detail::cell* add_guard(const detail::actor_type& type, const guard_spec& spec, const ref<>& to,
                           detail::reply_check is_failure);
   children begin_subtree(child_spec spec);
@@ -767,7 +769,8 @@ detail::cell* children::add_keyed(const detail::actor_type& type, const group_sp
       {place, dynamic_builder(of),
        detail::keyed_limits{spec.most, spec.idle, copies_here(spec) > 0, always, alone, is_queue},
        std::move(arguments)}};
-  return add_cell(type, {&made_by, &factory}, detail::as_supervisor(of.own), place.book);
+  return declare_group(
+      add_cell(type, {&made_by, &factory}, detail::as_supervisor(of.own), place.book), spec, alone);
 }
 
 template <class Made, class Last>

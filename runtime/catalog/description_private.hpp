@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/catalog/census_private.hpp>
+#include <coppice/supervision/group_declarations_private.hpp>
 
 #include <cstdint>
 #include <optional>
@@ -29,6 +30,8 @@ struct build_description {
   bool is_inferred = false;
   std::map<std::string, std::uint64_t> indexes{};  ///< their identities, by id
   std::map<std::string, key_definitions> keys{};  ///< by keyed group; empty before release 0.5
+  /// Only in a program's description of itself, and not in that of release 0.7 or earlier.
+  std::optional<std::vector<declared_group>> groups{};
 };
 
 /// The reply to `GET /api/catalog`, and a program's description of itself.

@@ -17,13 +17,25 @@ namespace coppice {
 namespace {
 
 /// The children are added, but the caller exits before any is constructed or started.
-void run_all_builders(children& top, const children::builder& build) {
+/// Returns the groups, with the paths that they would have in a running tree.
+std::vector<detail::declared_group> run_all_builders(children& top,
+                                                     const children::builder& build) {
   constexpr std::size_t max_builders = 100'000;
-  std::vector<children::builder> nested;
-  detail::context_of(*detail_ref::get(top.self())).nested_builders = &nested;
+  std::vector<detail::nested_builder> nested;
+  detail::node_context& context = detail::context_of(*detail_ref::get(top.self()));
+  context.nested_builders = &nested;
   build(top);
   for (std::size_t i = 0; i < std::min(nested.size(), max_builders); ++i)
-    top.subtree("coppice.nested." + std::to_string(i), children::builder{nested[i]});
+    top.subtree("coppice.nested." + std::to_string(i), children::builder{nested[i].build});
+  const std::string prefix = top.self().path() + "/coppice.nested.";
+  std::vector<detail::declared_group> groups = context.get_or_create(context.declarations).all();
+  for (detail::declared_group& group : groups)
+    while (group.path.starts_with(prefix)) {
+      std::size_t digits = 0;
+      const std::size_t i = std::stoul(group.path.substr(prefix.size()), &digits);
+      group.path.replace(0, prefix.size() + digits, nested.at(i).path);
+    }
+  return groups;
 }
 
 }  // namespace
@@ -55,8 +67,9 @@ void node::implementation::describe_and_exit() {
       [&](children& top) {
         detail::catalog_report report;
         try {
-          run_all_builders(top, build);
+          auto groups = run_all_builders(top, build);
           report.build = detail::describe_build(core);
+          report.build.groups = std::move(groups);
           if (has_store) report.build.store_file = described_store;
         } catch (const std::exception& e) {
           report.failure = e.what();

@@ -2,6 +2,7 @@
 #include <coppice/runtime/queue/detail/builder.hpp>
 
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/supervision/group_declarations_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 namespace coppice::detail {
@@ -73,15 +74,16 @@ group_spec partition_group(const cell& parent, const queue_spec& spec, bool has_
                                ", which delivers the queue's events, but no consumer: pass a "
                                "consumer's ref",
                            parent.path()}};
-  if (!has_consumer) group.role = "(of no node)";
+  if (!has_consumer && spec.role.empty()) group.role = role_of_no_node;
   return group;
 }
 
 ref<> add_queue(children& to, const queue_spec& spec, const ref<>& consumer,
                 const queue_type& type) {
   cell& parent = *detail_ref::get(to.self());
-  const group_spec group = partition_group(parent, spec, static_cast<bool>(consumer));
+  group_spec group = partition_group(parent, spec, static_cast<bool>(consumer));
   auto publisher = open_publisher(parent, spec.id, type.keyed);
+  if (publisher && !consumer) group.role = role_of_no_node;  // its consumer need not be a node
   auto queue = make_limiter(parent, spec, consumer, type, publisher ? std::string{} : spec.id);
   ref<> partitions = add_registered_partitions(to, group, type, queue);
   durable_registry::of(parent.home()).add_event(spec.id, type.fields);

@@ -137,6 +137,7 @@ struct address_book {
   id_index ids;
   std::unordered_map<std::string, entry> formers;
   bool dynamic = false;  ///< its ids are numbers, given in turn
+  bool is_from_builders = false;  ///< builders have added this supervisor and all above it
   std::uint64_t numbered = 0;  ///< the last one
   std::unique_ptr<blueprint> as_built;  ///< of a subtree; null: a builder runs at each start
   std::chrono::milliseconds max_wait{0};  ///< in the children's mailboxes; see `group_spec`

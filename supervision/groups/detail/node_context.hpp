@@ -31,6 +31,7 @@ class channel_registry;
 class clock_monitor;
 class drain_board;
 class durable_registry;
+class group_declarations;
 class mode_registry;
 class origin_registry;
 class process_registry;
@@ -44,6 +45,12 @@ struct field_name_check {
   /// Why this build would misread the other one's event; empty if it would not.
   std::function<std::string(std::string_view shape, std::string_view names)> conflict;
   std::string readable_names{};  ///< those of all versions that this build can read
+};
+
+/// The builder of a supervisor that has been added, but has not started.
+struct nested_builder {
+  std::string path;  ///< of the supervisor
+  std::function<void(children&)> build;
 };
 
 /// What the groups of one actor system know about the node that runs it. The node fills in the
@@ -86,7 +93,7 @@ class node_context final : public core::extension {
   /// set before the first durable group is added.
   std::function<bool(std::string_view group, std::string_view key)> is_key_stalled;
   /// Gets the builders of nested supervisors, while a program only describes itself.
-  std::vector<std::function<void(children&)>>* nested_builders = nullptr;
+  std::vector<nested_builder>* nested_builders = nullptr;
   index_witness index_peers;
   serving_builds builds;
   shard_stalls stalls;
@@ -112,6 +119,7 @@ class node_context final : public core::extension {
   std::shared_ptr<socket_registry> sockets;
   std::shared_ptr<channel_registry> channels;
   std::shared_ptr<buffer_budget> buffers;
+  std::shared_ptr<group_declarations> declarations;
 };
 
 node_context& create_context(core& home);
