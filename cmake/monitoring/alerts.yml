@@ -86,6 +86,16 @@ groups:
           summary: "{{ $labels.subject }} in {{ $labels.job }} keeps failing to start."
           runbook_url: docs/operating/alerts.md#coppicestartfailing
 
+      # A node that waits for its peers to start, or for optional nodes, does not export the metric.
+      - alert: CoppiceGroupWithoutHost
+        expr: max by (job, group, role) (coppice_group_without_host) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The group {{ $labels.group }} of {{ $labels.job }} has no host{{ with $labels.role }} with the role {{ . }}{{ end }}."
+          runbook_url: docs/operating/alerts.md#coppicegroupwithouthost
+
       - alert: CoppiceClockSuspect
         expr: coppice_clock_suspect == 1
         for: 2m

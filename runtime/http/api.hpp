@@ -165,6 +165,13 @@ struct group_row {
   std::chrono::microseconds last_slowest{0};
   std::chrono::milliseconds last_ago{0};
   bool is_singleton = false;
+  /// Whether this node hosts the group, even if none of its actors is active here. None: the node
+  /// is of release 0.7 or earlier.
+  std::optional<bool> is_hosted{};
+  /// Empty: the group needs no role. None: no builder of this node has added the group, or the node
+  /// is of release 0.7 or earlier.
+  std::optional<std::string> role{};
+  bool is_added_later = false;  ///< below a child that was started by a call
 };
 struct group_report {
   bool draining = false;

@@ -6,6 +6,7 @@
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/node/process_metrics_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <csignal>
 #include <cstdlib>
@@ -380,7 +381,10 @@ http::group_report api_view::groups() {
   const detection_times silent = detection(shell.options().liveness);
   all.noticed_first = silent.unreachable_first;
   all.noticed_last = silent.unreachable_last;
-  for (const group_view& v : shell.hosts().views(timeout)) {
+  const std::vector<group_view> views = shell.hosts().views(timeout);
+  detail::core& core = detail::core_of(*of_.home);
+  const auto declared = detail::declared_groups_of(core);
+  for (const group_view& v : views) {
     http::group_row row{v.path,         v.here.copies,    v.here.running,
                         v.here.in_hand, v.here.elsewhere, v.here.waiting};
     for (const group_view::place& p : v.elsewhere)
@@ -393,6 +397,12 @@ http::group_report api_view::groups() {
     row.last_slowest = v.here.last.slowest;
     row.last_ago = v.here.last.ago;
     row.is_singleton = v.here.is_singleton;
+    row.is_hosted = v.here.copies > 0;
+    if (const auto found = declared.find(v.path); found != declared.end()) {
+      row.is_hosted = detail::context_of(core).has_role(found->second.role);
+      row.role = found->second.role;
+      row.is_added_later = found->second.is_added_later;
+    }
     all.groups.push_back(std::move(row));
   }
   return all;

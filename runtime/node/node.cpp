@@ -237,6 +237,12 @@ result<void> node::implementation::plant() {
     cluster_shell_access::of(*nodes).directory().plant(tree->root());
     planted.store(true, std::memory_order_release);
     if (options.config && !options.config->queues.empty()) audit.start();
+    if (options.config)
+      hosts.start(*home, {nodes.get(), options.config.get(), [this] { return tree->up(); },
+                          [this] { return stopping.load(); },
+                          [this](const std::string& text) {
+                            log.remark(cluster_options::weight::warning, text);
+                          }});
   } catch (const bad_result& e) {
     return e.error();
   }

@@ -5,6 +5,7 @@
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/crash_monitor_private.hpp>
+#include <coppice/runtime/node/host_audit_private.hpp>
 #include <coppice/runtime/node/log/node_log_private.hpp>
 #include <coppice/runtime/node/memory_keeper_private.hpp>
 #include <coppice/runtime/node/memory_monitor_private.hpp>
@@ -64,6 +65,7 @@ struct node::implementation {
   node_brokers brokers;
   detail::queue_audit audit{*this};
   detail::node_catalog catalog{*this};
+  detail::host_audit hosts;
   std::optional<detail::mode_file> saved_modes;  ///< only with a cluster file
   std::unique_ptr<coppice::cluster> nodes;
   std::unique_ptr<detail::crash_monitor> crashes;

@@ -496,6 +496,22 @@ tests:
               runbook_url: docs/operating/alerts.md#coppicestartfailing
       - {eval_time: 5m, alertname: CoppiceStartFailing, exp_alerts: []}
 
+  - name: a group stays without a host; the restart of another group's only host does not count
+    interval: 1m
+    input_series:
+      - {series: 'coppice_group_without_host{job="shop",instance="a:1",group="/shop/job",role="data"}', values: 1x5}
+      - {series: 'coppice_group_without_host{job="shop",instance="b:1",group="/shop/job",role="data"}', values: 1x5}
+      - {series: 'coppice_group_without_host{job="shop",instance="a:1",group="/shop/web",role="door"}', values: 1 1 stale}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: CoppiceGroupWithoutHost, exp_alerts: []}
+      - eval_time: 3m
+        alertname: CoppiceGroupWithoutHost
+        exp_alerts:
+          - exp_labels: {severity: critical, job: shop, group: /shop/job, role: data}
+            exp_annotations:
+              summary: "The group /shop/job of shop has no host with the role data."
+              runbook_url: docs/operating/alerts.md#coppicegroupwithouthost
+
   - name: 10 % of slow responses count, and 1 % do not
     interval: 1m
     input_series:

@@ -90,6 +90,7 @@ const viewFor = {
   http_errors: 'timeline',
   tcp_errors: 'timeline',
   start_failing: 'timeline',
+  no_host: 'groups',
 };
 
 /** What needs an operator's attention, as `{tone, text, view}`. */
@@ -131,7 +132,7 @@ export function problems(cluster) {
       found.push({tone: 'warning', text: `${text} (${nodesOf(rows)})`, view});
   };
   report(s => (s.problems ? [] : s.degraded));  // a node of release 0.3
-  for (const view of [undefined, 'queues', 'timeline'])
+  for (const view of [undefined, 'groups', 'queues', 'timeline'])
     report(s => (s.problems ?? []).filter(p => viewFor[p.kind] === view).map(p => p.text), view);
   report(s => s.missing, 'tree');
   report(s => s.overloaded.map(path => `${path} is overloaded and sheds requests`), 'groups');

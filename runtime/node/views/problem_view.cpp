@@ -78,6 +78,10 @@ void api_view::add_problems(http::node_status& to) const {
     warn("store_quota", "the store uses over 80 % of its quota; raise `quota_bytes` in [store]");
   for (std::string& text : of_.audit.findings().sentences())
     to.problems.push_back({"unserved", {}, std::move(text)});
+  for (const detail::missing_host& one : of_.hosts.findings()) {
+    to.warnings.push_back(one.text);
+    if (one.is_problem) to.problems.push_back({"no_host", one.path, one.text});
+  }
 }
 
 void api_view::add_problems(std::vector<http::metric>& to) const {
@@ -91,6 +95,12 @@ void api_view::add_problems(std::vector<http::metric>& to) const {
       each.samples.push_back({{{"kind", one.kind}, {"subject", one.subject}}, 1});
   if (each.samples.empty()) each.samples.push_back({{{"kind", "none"}, {"subject", ""}}, 0});
   to.push_back(std::move(each));
+  http::metric hostless{"coppice_group_without_host",
+                        "1 for each group that has the problem `no_host`, with its role.",
+                        http::metric_type::gauge};
+  for (const detail::missing_host& one : of_.hosts.findings())
+    if (one.is_problem) hostless.samples.push_back({{{"group", one.path}, {"role", one.role}}, 1});
+  if (!hostless.samples.empty()) to.push_back(std::move(hostless));
 }
 
 }  // namespace coppice
