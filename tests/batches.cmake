@@ -76,12 +76,13 @@ batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_
       postgresql_visibility)
 
 batch(command chaos_plan cluster groups launcher missing queues restart_plan rolling watch_rules
-      replicas command_line topics load_hosts load_request load_schedule load_statistics manual)
+      replicas command_line topics load_hosts load_request load_schedule load_statistics manual
+      host_plan)
 batch(command output failure_views bring_up backup modes pids remote store store_check store_faults
       up whole_nodes load tail identity)
 
 batch(runtime cluster_setup mode_file signal_rules stuck_handlers log_file log_format memory_limit
-      rollout_gate)
+      rollout_gate host_rules)
 batch(runtime metrics node program service_manager two_files log_writer node_settings strategies
       recorded_keys orphan_reaper)
 

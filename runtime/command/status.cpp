@@ -201,6 +201,9 @@ result<node_row> read_members(std::string_view text) {
       row.opinions.emplace_back(as_text(member.at("name")), as_text(member.at("opinion")));
       const auto* life = member.as_object().if_contains("incarnation");
       row.lives.push_back(life ? as_text(*life) : std::string{});
+      if (const auto* roles = member.as_object().if_contains("roles");
+          roles && row.opinions.back().first == row.name)
+        row.roles = json::value_to<std::vector<std::string>>(*roles);
     }
     // An older node does not tell.
     for (const auto& [name, into] : {std::pair{"missing", &row.missing},

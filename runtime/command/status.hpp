@@ -49,6 +49,7 @@ struct node_row {
   bool has_no_launcher = false;  ///< it is optional, and nothing would start it again
   std::size_t quarantined_groups = 0;  ///< so many lines of `degraded` are about the quarantine
   bool is_foreign = false;  ///< another cluster answers at its address, as `trouble` says
+  std::vector<std::string> roles{};  ///< with which it was started
 
   /// Whether a rolling restart neither touches it nor waits for it.
   bool is_skipped() const noexcept { return absent || has_no_launcher; }

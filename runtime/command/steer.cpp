@@ -11,6 +11,8 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <future>
+#include <map>
 #include <optional>
 #include <ostream>
 #include <thread>
@@ -70,48 +72,63 @@ int post(const cluster_config& config, const node_config& node, const std::strin
   return 0;
 }
 
-namespace {
-
-/// An inbox runs wherever its group does, although peers may not have added theirs yet. A topic's
-/// feed serves only its own node.
-bool belongs_to_other_group(const http::group_row& g, const http::group_report& all) {
-  return std::any_of(all.groups.begin(), all.groups.end(), [&g](const http::group_row& owner) {
-    return g.path == owner.path + ".feed" || g.path.starts_with(owner.path + ".inbox/");
-  });
-}
-
-}  // namespace
-
-std::string only_here(const node_groups& of, const std::set<std::string>& leaving) {
-  std::string paths;
-  for (const http::group_row& g : of.report.groups) {
-    if (belongs_to_other_group(g, of.report)) continue;
-    const bool others =
-        std::any_of(g.places.begin(), g.places.end(), [&](const http::group_row::place& p) {
-          if (leaving.contains(p.node)) return false;
-          return p.state == "up" || p.state == "suspect" || p.state == "not ready";
-        });
-    if (g.copies > 0 && !others) paths += (paths.empty() ? "" : ", ") + g.path;
-  }
-  return paths;
-}
-
 result<node_groups> groups_of(const cluster_config& config, const node_config& node) {
   const auto text = answer_of(config, node, "/api/groups");
   return text ? read_groups(*text) : result<node_groups>{text.error()};
 }
 
-result<node_groups> await_peer_groups(const cluster_config& config, const node_config& node,
-                                      const std::set<std::string>& leaving) {
-  auto groups = groups_of(config, node);
+std::vector<node_groups> groups_of(const cluster_config& config,
+                                   const std::set<std::string>& names) {
+  std::map<std::string, std::future<result<node_groups>>> answers;
+  for (const std::string& name : names)
+    answers[name] = std::async(std::launch::async, [&config, &name] {
+      const auto node = node_named(config, name);
+      return node ? groups_of(config, *node) : result<node_groups>{node.error()};
+    });
+  std::vector<node_groups> reports;
+  for (auto& [name, answer] : answers)
+    if (auto got = answer.get(); got && got->name == name) reports.push_back(std::move(*got));
+  return reports;
+}
+
+std::set<std::string> other_hosts(const node_groups& of) {
+  std::set<std::string> names;
+  for (const http::group_row& group : of.report.groups)
+    for (const http::group_row::place& place : group.places) names.insert(place.node);
+  return names;
+}
+
+namespace {
+
+/// Only a node of an earlier release needs its peers to tell which groups it hosts.
+std::set<std::string> ask_what_it_hosts(const cluster_config& config, const node_groups& of) {
+  std::set<std::string> peers;
+  for (const http::group_row& group : of.report.groups) {
+    if (!is_hosting_unknown(group) || belongs_to_other_group(group, of.report)) continue;
+    for (const http::group_row::place& place : group.places) peers.insert(place.node);
+    if (!group.places.empty()) continue;
+    for (const node_config& node : config.nodes)
+      if (node.name != of.name) peers.insert(node.name);
+  }
+  return paths_hosted_by(of, groups_of(config, peers));
+}
+
+}  // namespace
+
+result<hosting_node> await_peer_groups(const cluster_config& config, const node_config& node,
+                                       const std::set<std::string>& leaving) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{5};
-  while (groups && !groups->report.draining && !only_here(*groups, leaving).empty() &&
+  const auto first = groups_of(config, node);
+  if (!first) return first.error();
+  hosting_node now{*first, ask_what_it_hosts(config, *first)};
+  while (!now.groups.report.draining && !only_here(now.groups, now.hosted, leaving).empty() &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds{100});
     // Callers remove a node that does not answer, so a failed poll keeps the last report.
-    if (auto newer = groups_of(config, node)) groups = std::move(newer);
+    if (const auto newer = groups_of(config, node))
+      now = {*newer, ask_what_it_hosts(config, *newer)};
   }
-  return groups;
+  return now;
 }
 
 result<node_row> row_of(const cluster_config& config, const node_config& node) {

@@ -5,8 +5,6 @@
 #include <coppice/runtime/command/steer_private.hpp>
 
 #include <chrono>
-#include <future>
-#include <map>
 #include <ostream>
 #include <thread>
 
@@ -24,45 +22,13 @@ int undrain(const cluster_config& config, const node_config& node, const termina
   return post(config, node, "/api/undrain", "node", node.name, "receives requests again", to);
 }
 
-/// The reports of those other hosts of a node's groups that answer.
-std::vector<node_groups> ask_other_hosts(const cluster_config& config, const node_groups& of) {
-  std::map<std::string, std::future<result<node_groups>>> answers;
-  for (const http::group_row& group : of.report.groups)
-    for (const http::group_row::place& place : group.places)
-      if (!answers.contains(place.node))
-        answers[place.node] = std::async(std::launch::async, [&config, &place] {
-          const auto peer = node_named(config, place.node);
-          return peer ? groups_of(config, *peer) : result<node_groups>{peer.error()};
-        });
-  std::vector<node_groups> peers;
-  for (auto& [name, answer] : answers)
-    if (auto got = answer.get(); got && got->name == name) peers.push_back(std::move(*got));
-  return peers;
-}
-
-/// A node reports no `copies` of a keyed group whose actors are all passivated, as they are after a
-/// drain. Its peers still list it as a host.
-std::set<std::string> paths_hosted_by(const node_groups& node,
-                                      const std::vector<node_groups>& peers) {
-  std::set<std::string> paths;
-  for (const http::group_row& group : node.report.groups)
-    if (group.copies > 0) paths.insert(group.path);
-  for (const node_groups& peer : peers)
-    for (const http::group_row& group : peer.report.groups)
-      for (const http::group_row::place& place : group.places)
-        if (place.node == node.name) paths.insert(group.path);
-  return paths;
-}
-
-/// As `only_here`, for the `hosted` groups. The node may not have heard yet that `peers` drain.
-std::string without_other_host(node_groups node, const std::set<std::string>& hosted,
+/// As `only_here`. The node may not have heard yet that `peers` drain.
+std::string without_other_host(const node_groups& node, const std::set<std::string>& hosted,
                                const std::vector<node_groups>& peers) {
-  for (http::group_row& group : node.report.groups)
-    group.copies = hosted.contains(group.path) ? 1 : 0;
   std::set<std::string> leaving;
   for (const node_groups& peer : peers)
     if (peer.report.draining) leaving.insert(peer.name);
-  return only_here(node, leaving);
+  return only_here(node, hosted, leaving);
 }
 
 int undo_drain(const cluster_config& config, const node_config& node, const std::string& paths,
@@ -91,8 +57,8 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
   if (!last_too) {
     const auto now = await_peer_groups(config, *node);
     if (!now) return failed(to, name, sentence(now.error()) + how_to_start(now.error()));
-    if (!now->report.draining) hosted = paths_hosted_by(*now, ask_other_hosts(config, *now));
-    if (const std::string paths = without_other_host(*now, hosted, {}); !paths.empty())
+    if (!now->groups.report.draining) hosted = now->hosted;
+    if (const std::string paths = only_here(now->groups, hosted); !paths.empty())
       return failed(to, name,
                     "is the last node that serves " + paths +
                         ": start another node for them first, or confirm with --yes");
@@ -106,7 +72,7 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
     if (!hosted.empty()) {
       // Each of two simultaneous commands drains first and asks then, so one sees the other.
       const auto peers =
-          has_asked_peers ? std::vector<node_groups>{} : ask_other_hosts(config, *now);
+          has_asked_peers ? std::vector<node_groups>{} : groups_of(config, other_hosts(*now));
       has_asked_peers = true;
       if (const std::string paths = without_other_host(*now, hosted, peers); !paths.empty())
         return undo_drain(config, *node, paths, to);

@@ -3,10 +3,12 @@
 
 #include <coppice/runtime/command/admin/groups.hpp>
 #include <coppice/runtime/command/cluster.hpp>
+#include <coppice/runtime/command/group_hosting.hpp>
 #include <coppice/runtime/command/status.hpp>
 
 #include <set>
 #include <string>
+#include <vector>
 
 /// Shared by the commands of steer.hpp.
 namespace coppice::command {
@@ -23,14 +25,20 @@ int post(const cluster_config& config, const node_config& node, const std::strin
 
 result<node_row> row_of(const cluster_config& config, const node_config& node);
 result<node_groups> groups_of(const cluster_config& config, const node_config& node);
+/// The reports of those of the named nodes that answer.
+std::vector<node_groups> groups_of(const cluster_config& config,
+                                   const std::set<std::string>& names);
+/// The peers that host any of the node's groups.
+std::set<std::string> other_hosts(const node_groups& of);
 
-/// The groups that no node would serve without this one and those in `leaving`.
-std::string only_here(const node_groups& of, const std::set<std::string>& leaving = {});
-
+struct hosting_node {
+  node_groups groups;
+  std::set<std::string> hosted;  ///< see `paths_hosted_by`
+};
 /// Like `groups_of`, but polls for up to five seconds while `only_here` names a group: a node
 /// learns of its peers' groups only after it has connected to them.
-result<node_groups> await_peer_groups(const cluster_config& config, const node_config& node,
-                                      const std::set<std::string>& leaving = {});
+result<hosting_node> await_peer_groups(const cluster_config& config, const node_config& node,
+                                       const std::set<std::string>& leaving = {});
 
 /// Explains how to start a node that no local `up` manages.
 std::string start_elsewhere(const std::string& node, bool up_is_running);

@@ -102,8 +102,8 @@ int scale(const cluster_config& config, const std::string& config_path, const st
     const node_config& node = nodes[n];
     if (!up.process_of(node.name).kept) continue;
     if (!last_too) {
-      const auto groups = await_peer_groups(config, node);
-      if (const std::string paths = groups ? only_here(*groups) : ""; !paths.empty())
+      const auto now = await_peer_groups(config, node);
+      if (const std::string paths = now ? only_here(now->groups, now->hosted) : ""; !paths.empty())
         return failed(to, node.name,
                       "is the last node that serves " + paths + ": confirm with --yes");
     }

@@ -238,6 +238,8 @@ TEST_CASE_FIXTURE(two_nodes, "drain waits for a peer that has not announced its 
 
 TEST_CASE_FIXTURE(two_nodes, "drain refuses the last node that serves a group") {
   alpha.reports_without_peer = 1'000'000;
+  alpha.is_idle = true;  // as release 0.7 reports it, so only a peer could tell that it is a host
+  beta.server.stop();
   const auto got = tools::coppice({"drain", "alpha", "--config", file});
   CHECK(got.code == 1);
   CHECK(contains(got.err, "alpha: is the last node that serves /shop/stock"));

@@ -138,6 +138,10 @@ TEST_CASE("a crash applies no change that could split the cluster or its data") 
   moved = file_of("ab");
   moved.store.file = "other.db";
   CHECK(!check_unattended(file_of("ab"), moved));
+  moved = file_of("ab");
+  moved.nodes[0].roles.emplace_back("data");
+  CHECK(check_unattended(file_of("ab"), moved));
+  CHECK(!check_unattended(moved, file_of("ab")));
 }
 
 TEST_CASE(

@@ -511,7 +511,54 @@ def many_records() -> None:
         shows(cluster.restart("--check"), "state of 'lockers' can be deleted")
 
 
+def group_hosts() -> None:
+    """Two required nodes have the role `host`, and an optional one has the role `spare`."""
+    def configure(role: str, singleton: str = "inspector", roles: str = "host") -> None:
+        cluster.edit('"--release.*]', f'"--release", "leasing", "--role", "{role}", "--singleton", "{singleton}"]')
+        cluster.edit('roles = .*# required', f'roles = ["{roles}"]  # required')
+
+    def metrics() -> str:
+        return request(cluster.admin, "GET", "/metrics")[1]
+
+    cluster = Lockers(nodes=2)
+    port = consecutive_ports(2)
+    with (cluster.folder / "cluster.toml").open("a") as file:
+        file.write(f'roles = []  # required\n[[node]]\nname = "spare-{{n}}"\ncount = {{ min = 0, max = 1 }}\n'
+                   f'roles = ["spare"]\naddress = "127.0.0.1:{{{port}+n}}"\nhttp = "127.0.0.1:{{{port + 1}+n}}"\n'
+                   'program = "./lockers"\narguments = ["--release"]\n')
+    configure("hosts")
+    with cluster:
+        eventually(lambda: shows(cluster.coppice("status", "--strict", code=1), "role 'hosts'.*service/inspector"))
+        shows(cluster.log(), "no node of the cluster file has the role 'hosts'")
+        eventually(lambda: shows(metrics(), 'without_host{group="/lockers/service/plans",role="hosts"} 1'))
+
+        configure("spare")
+        shows(cluster.restart(), "has no host until a stopped node")
+        eventually(lambda: shows(cluster.coppice("status", "--strict"), "spare-0 is optional and stopped"))
+        require("without_host" not in metrics(), "optional nodes that are stopped raise the alert")
+        cluster.coppice("scale", "spare", "1")
+        cluster.coppice("drain", "spare-0", "--yes")  # so that `scale` does not wait for other hosts
+        shows(cluster.coppice("scale", "spare", "0", code=1), r"last node that serves .*plans \(role 'spare'\)")
+        cluster.coppice("undrain", "spare-0")
+
+        before = cluster.incarnations()
+        configure("host")
+        shows(cluster.restart("--check"), "can read all stored data")
+        configure("Spare")
+        shows(cluster.restart(code=1), r"plans \(role 'Spare'\) would lose its last host", "confirm with --yes")
+        configure("spare")
+        cluster.edit(r'\["spare"\]', '["Spare"]')
+        shows(cluster.restart(code=1), r"inspector \(role 'spare'\) would lose its last host")
+        configure("host", "auditor")
+        renamed = "singleton /lockers/service/inspector, and adds /lockers/service/auditor"
+        shows(cluster.restart(code=1), renamed)
+        shows(cluster.restart("--check", code=1), renamed, "The check has failed")
+        shows(cluster.restart("--check", "--program", "./lockers", code=1), renamed)
+        shows(cluster.restart("--check", "--yes"), f"warning: .*{renamed}")
+        require(cluster.incarnations() == before, "a refused deployment has restarted a node")
+
+
 SCENARIOS = (there_and_back, bad_builds, failing_frames_and_starts, held_back, held_without_peers, local_program,
              held_beside_drained_peer, held_reminders, seemingly_down, dropped_event, moved_link, moved_release,
-             release_by_link, many_records, moved_members)
+             release_by_link, many_records, moved_members, group_hosts)
 sys.exit(run_scenarios({f.__name__: f for f in SCENARIOS}, OPTIONS.only))

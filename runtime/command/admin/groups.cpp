@@ -66,6 +66,11 @@ result<node_groups> read_groups(std::string_view text) {
         row.places.push_back(
             {as_text(p.at("node")), as_number(p.at("copies")), as_text(p.at("state"))});
       row.sent_again = g.at("sent_again").to_number<std::uint64_t>();
+      const json::object& fields = g.as_object();
+      row.is_singleton = fields.contains("singleton");
+      if (fields.contains("hosted")) row.is_hosted = fields.at("hosted").as_bool();
+      if (fields.contains("role")) row.role = as_text(fields.at("role"));
+      row.is_added_later = fields.contains("added_later");
       if (const auto* last = g.as_object().if_contains("last_failover")) {
         row.last_asks = as_number(last->at("asks"));
         row.last_slowest =

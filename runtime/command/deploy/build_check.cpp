@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/deploy/build_check_private.hpp>
 
+#include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 #include <coppice/runtime/node/storage/node_store_private.hpp>
 
@@ -55,6 +56,29 @@ build_check::build_check(const cluster_config& config, const up_client& up,
   if (store.failure.empty()) look_for_dropped_events(rows);
   else if (needs_store) has_failed_ = true;
   found_ = check_deployment(plan_);
+  hosts_ = check_hosts(plan_hosts(rows, tasks));
+}
+
+host_plan build_check::plan_hosts(const std::vector<node_row>& rows,
+                                  const std::vector<rolling_task>& tasks) const {
+  host_plan plan{.tasks = tasks, .knows_order = program_.empty()};
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    const node_row& row = rows[i];
+    planned_host node{row.name, config_.nodes[i].roles, row.roles};
+    node.is_stopped = row.absent || std::ranges::any_of(tasks, [&row](const rolling_task& task) {
+                        return task.node == row.name && task.action == node_action::leave_down;
+                      });
+    if (const auto entry = up_.running_entry(row.name); entry && row.trouble.empty())
+      if (auto groups = groups_of(config_, *entry)) node.running = std::move(groups->report);
+    if (next_groups_.contains(row.name)) node.next = next_groups_.at(row.name);
+    plan.nodes.push_back(std::move(node));
+  }
+  return plan;
+}
+
+void build_check::accept_host_changes() {
+  hosts_.warnings.merge(hosts_.refusals);
+  hosts_.refusals.clear();
 }
 
 up_context build_check::context_for(const node_config& node, const std::string& config_path) const {
@@ -132,6 +156,7 @@ void build_check::add_program(const up_context& context, const node_config& node
     changed_store_ = node.name + " would open " + build->store_file +
                      ", which is not the store that it uses now (" + row.store_location +
                      "): name that with an absolute `file` in [store]";
+  if (auto groups = std::exchange(build->groups, {})) next_groups_[node.name] = std::move(*groups);
   add_distinct(plan_.next, std::move(*build));
 }
 
@@ -143,6 +168,8 @@ void build_check::print(const terminal& to, bool is_verbose) const {
     to.out << "not checked: " << what << ": " << why << '\n';
   list(to.err, "", settings_.errors);
   list(to.out, "warning: ", settings_.warnings);
+  list(to.err, "", hosts_.refusals);
+  list(to.out, "warning: ", hosts_.warnings);
   list(to.err, "the new build cannot read ", found_.unreadable);
   list(to.err, "neither build can read ", found_.unreadable_already);
   if (!would_harm()) list(to.out, "warning: ", found_.warnings);

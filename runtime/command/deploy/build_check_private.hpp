@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/catalog/deployment_check_private.hpp>
+#include <coppice/runtime/command/deploy/host_plan_private.hpp>
 #include <coppice/runtime/command/deploy/inspection_private.hpp>
 #include <coppice/runtime/command/up_client.hpp>
 
@@ -29,11 +30,15 @@ class build_check {
   bool would_harm() const noexcept { return !found_.unreadable.empty(); }
   /// Whether a program would not start because of a value in `[app]`.
   bool has_bad_settings() const noexcept { return !settings_.errors.empty(); }
-  /// Whether a program was checked, everything would be readable, and nothing that should be
-  /// checkable has failed.
+  /// Whether a group would be left without a host, or a singleton could run twice.
+  bool endangers_groups() const noexcept { return !hosts_.refusals.empty(); }
+  /// Turns the findings of `endangers_groups` into warnings.
+  void accept_host_changes();
+  /// Whether a program was checked, everything would be readable, no group is endangered, and
+  /// nothing that should be checkable has failed.
   bool has_passed() const noexcept {
     return !plan_.next.empty() && !would_harm() && found_.unreadable_already.empty() &&
-           !has_failed_;
+           !has_failed_ && !endangers_groups();
   }
   /// Whether the programs have described themselves, but the store could not be reached.
   bool lacks_only_store() const noexcept {
@@ -53,6 +58,8 @@ class build_check {
   void add_program(const up_context& context, const node_config& node, const node_row& row);
   /// Replaces the catalog's entries for dropped events by those in a snapshot, if it can be read.
   void look_for_dropped_events(const std::vector<node_row>& rows);
+  host_plan plan_hosts(const std::vector<node_row>& rows,
+                       const std::vector<rolling_task>& tasks) const;
 
   const cluster_config& config_;
   const up_client& up_;
@@ -62,7 +69,9 @@ class build_check {
   std::map<std::string, detail::build_description> previous_;  ///< by node
   std::map<std::string, std::string> unchecked_;  ///< what could not be checked, by the reason
   std::map<std::string, error> failed_programs_;
+  std::map<std::string, std::vector<detail::declared_group>> next_groups_;  ///< by node
   detail::deployment_findings found_;
+  host_findings hosts_;
   detail::settings_report settings_;
   std::string changed_store_;
   bool has_failed_ = false, has_store_file_ = false;

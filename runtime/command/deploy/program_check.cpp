@@ -84,8 +84,8 @@ int check_program(const cluster_config& config, const std::string& config_path,
     return exit_failed;
   }
   if (is_down) to.out << "No node answers, so only the store can be checked." << std::endl;
-  const build_check check{config, up, config_path, rows, *tasks, {&to.err, request.scans_store},
-                          program};
+  build_check check{config, up, config_path, rows, *tasks, {&to.err, request.scans_store}, program};
+  if (request.accepts_outage) check.accept_host_changes();
   if (is_down && check.lacks_only_store()) {
     check.print(to, false);
     to.out << "Nothing was checked"

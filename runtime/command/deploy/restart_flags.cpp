@@ -34,7 +34,8 @@ void add_restart_command(command_parser& parser) {
   sub->add_option("node", o->restart.names, "nodes to restart; default: all");
   parser.takes_cluster(sub);
   sub->add_flag("--yes", o->restart.accepts_outage,
-                "continue even if the service or a group becomes unavailable");
+                "continue even if the service or a group becomes unavailable, or a renamed "
+                "singleton runs twice");
   CLI::Option* const check =
       sub->add_flag("--check", o->restart.only_checks,
                     "only compare the new program with the store and the running nodes");

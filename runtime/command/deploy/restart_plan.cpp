@@ -131,6 +131,10 @@ result<void> check_unattended(const cluster_config& previous, const cluster_conf
       return error{errc::failed, "the command line of " + node.name + " has changed" + advice};
     if (detail::app_of(previous, node) != detail::app_of(file, *now))
       return error{errc::failed, "the [app] settings of " + node.name + " have changed" + advice};
+    for (const std::string& role : node.roles)
+      if (std::ranges::find(now->roles, role) == now->roles.end())
+        return error{errc::failed,
+                     (node.name + " has lost the role '").append(role).append("'") + advice};
     if (address_has_changed(node.address, now->address)) ++moved;
   }
   if (moved > 1) return error{errc::failed, "the addresses of several nodes have changed"};

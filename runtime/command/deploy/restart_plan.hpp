@@ -37,8 +37,8 @@ struct cluster_survey {
 /// Fails if a node with `file` must not run beside, or in place of, one with these settings.
 result<void> check_compatible(const running_settings& running, const cluster_config& file);
 
-/// Fails if the file dropped a peer, moved several, or changed the store or a command line. Only an
-/// operator's command may apply such a change, not a restart after a crash.
+/// Fails if the file dropped a peer or a node's role, moved several peers, or changed the store or
+/// a command line. Only an operator's command may apply such a change, not a restart after a crash.
 result<void> check_unattended(const cluster_config& previous, const cluster_config& file);
 
 /// `names`: empty for the whole cluster. The error says what to do instead.

@@ -123,9 +123,9 @@ result<void> restart_command::check_groups_stay() const {
   for (const std::string& name : removed) {
     const auto node = up_.running_entry(name);
     if (!node) continue;
-    const auto groups = await_peer_groups(config_, *node, removed);
-    if (!groups) continue;  // a broken node can be removed
-    if (const std::string paths = only_here(*groups, removed); !paths.empty())
+    const auto now = await_peer_groups(config_, *node, removed);
+    if (!now) continue;  // a broken node can be removed
+    if (const std::string paths = only_here(now->groups, now->hosted, removed); !paths.empty())
       return error{errc::failed, "without " + name + " no running node serves " + paths +
                                      ": add its replacement first, or confirm with --yes"};
   }
@@ -180,19 +180,24 @@ int restart_command::verify(const std::vector<std::string>& named) const {
 }
 
 int restart_command::check_and_run(const restart_request& request) {
-  const build_check check{config_, up_, path_, before_, tasks_, {&to_.err, request.scans_store}};
+  build_check check{config_, up_, path_, before_, tasks_, {&to_.err, request.scans_store}};
+  if (request.accepts_outage) check.accept_host_changes();
   if (!check.changed_store().empty()) {
     to_.err << check.changed_store() << "\nNo node was touched.\n";
     return exit_failed;
   }
   check.print(to_, request.only_checks);
   if (request.only_checks) return check.has_passed() ? 0 : exit_failed;
-  if (!check.has_bad_settings() && (!check.would_harm() || request.accepts_unreadable))
+  const bool is_readable = !check.would_harm() || request.accepts_unreadable;
+  if (!check.has_bad_settings() && is_readable && !check.endangers_groups())
     return run(check, request);
   for (const node_row& row : before_) up_.pin_build(row.name, false);  // or a crash would deploy it
   to_.err << "No node was touched. "
           << (check.has_bad_settings() ? "Correct the cluster file.\n"
-                                       : "To restart anyway, add --accept-unreadable.\n");
+              : is_readable            ? "To restart anyway, confirm with --yes.\n"
+              : !check.endangers_groups()
+                  ? "To restart anyway, add --accept-unreadable.\n"
+                  : "To restart anyway, add --accept-unreadable and --yes.\n");
   return exit_failed;
 }
 

@@ -138,17 +138,19 @@ struct planner : coppice::durable<status_v1, inspection> {
 
 int main(int argc, char** argv) {
   coppice::program program{"lockers", "Keeps the status of parcel lockers."};
-  std::string release = "first", bug;
+  std::string release = "first", bug, role, singleton = "inspector";
   coppice::http::door_options listener{.address = "127.0.0.1:0"};
   program.option("--release", release,
                  "first, edited, migrating, one-way, planning, leasing, repairs or inspections");
   program.option("--bug", bug,
                  "none; what the handler does: throws, exits, writes or postpones; or what cannot "
                  "start: keys or singleton");
+  program.option("--role", role, "of the singleton of `leasing`; also adds a keyed group with it");
+  program.option("--singleton", singleton, "the id of that singleton");
   program.option("--door", listener.address, "where the API listens");
   return program.run(argc, argv, [&](coppice::children& top) {
     // The check has to find a group below a nested builder too.
-    top.supervise("service", [release, bug, listener](coppice::children& service) {
+    top.supervise("service", [=](coppice::children& service) {
       coppice::http::routes api;
       if (release == "first") add_lockers<status_v1, report_v1>(service, bug, api);
       else if (release == "edited") add_lockers<edited_status, report>(service, bug, api);
@@ -159,7 +161,8 @@ int main(int argc, char** argv) {
         api.post<report_v1>("/lockers/{id}", service.keyed<serviced_locker<>>("lockers"));
       else add_lockers<status, report>(service, bug, api);
       if (release == "planning") service.single<planner>("planner", bug == "singleton");
-      if (release == "leasing") service.single<inspector>("inspector");
+      if (release == "leasing") service.single<inspector>({.id = singleton, .role = role});
+      if (!role.empty()) service.keyed<planner>({.id = "plans", .role = role}, false);
       service.add<coppice::http::door>({.id = "listener", .backoff = {}}, listener,
                                        service.add<coppice::http::router>("api", api));
     });
