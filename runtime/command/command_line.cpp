@@ -20,6 +20,7 @@
 #include <coppice/runtime/command/store/store_flags.hpp>
 #include <coppice/runtime/command/trees.hpp>
 #include <coppice/runtime/command/up_client.hpp>
+#include <coppice/runtime/store/membership_private.hpp>
 
 #include <algorithm>
 #include <cstdint>
@@ -377,7 +378,8 @@ int command_line::check() {
         std::ranges::any_of(config.nodes, [](const node_config& x) { return !x.app.empty(); }))
       to_.out << "not checked: whether the program accepts the keys and values of [app]; "
                  "`coppice restart --check --program PROGRAM` asks it\n";
-    for (const auto& warnings : {config_warnings(config), named_file_warnings(config)})
+    for (const auto& warnings :
+         {config_warnings(store::with_member_addresses(config)), named_file_warnings(config)})
       for (const std::string& warning : warnings) to_.err << "warning: " << warning << '\n';
     return 0;
   });

@@ -4,6 +4,8 @@
 #include <coppice/runtime/command/admin/mode_text.hpp>
 #include <coppice/runtime/command/output.hpp>
 #include <coppice/runtime/command/status.hpp>
+#include <coppice/runtime/config/store_zones_private.hpp>
+#include <coppice/runtime/store/membership_private.hpp>
 
 #include <algorithm>
 #include <cstdio>
@@ -346,6 +348,9 @@ int show_status(const cluster_config& config, const std::vector<std::string>& na
     rows.push_back(std::move(got.row));
   }
   if (!as_json) to.out << status_table(rows) << (names.empty() ? range_lines(*nodes, rows) : "");
+  if (const std::string text = detail::zone_majority_warning(store::with_member_addresses(config));
+      !text.empty())
+    (as_json ? to.err : to.out) << "warning: " << text << '\n';
   if (std::all_of(rows.begin(), rows.end(),
                   [](const node_row& r) { return !r.trouble.empty() && !r.is_foreign; }))
     to.err << "No node answers. If none runs: `coppice up` starts them.\n";

@@ -2,6 +2,7 @@
 #include <coppice/runtime/config/config.hpp>
 
 #include <coppice/runtime/config/formats.hpp>
+#include <coppice/runtime/config/store_zones_private.hpp>
 #include <coppice/runtime/config/text_private.hpp>
 
 #include <netdb.h>
@@ -12,6 +13,7 @@
 #include <chrono>
 #include <map>
 #include <memory>
+#include <utility>
 
 namespace coppice {
 
@@ -68,7 +70,10 @@ std::string nodes_of(const std::vector<std::string>& names) {
 }  // namespace
 
 std::vector<std::string> config_warnings(const cluster_config& config, const host_lookup& look_up) {
-  if (config.cluster.profile == cluster_profile::loopback || config.nodes.size() < 2) return {};
+  std::vector<std::string> out;
+  if (std::string text = detail::zone_majority_warning(config); !text.empty())
+    out.push_back(std::move(text));
+  if (config.cluster.profile == cluster_profile::loopback || config.nodes.size() < 2) return out;
   std::vector<std::string> stay;
   std::map<std::string, std::vector<std::string>> by_name;
   std::string example;
@@ -82,7 +87,6 @@ std::vector<std::string> config_warnings(const cluster_config& config, const hos
       by_name[at->host].push_back(node.name);
     }
   }
-  std::vector<std::string> out;
   if (!stay.empty())
     out.push_back(nodes_of(stay) + ": other machines cannot reach " + in_quotes(example) +
                   "; expected an address on the network, or, if all nodes run on one machine, "

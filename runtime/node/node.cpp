@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/replica_entry.hpp>
+#include <coppice/runtime/config/store_zones_private.hpp>
 #include <coppice/runtime/crash/stack_trace_private.hpp>
 #include <coppice/runtime/dashboard/service_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
@@ -16,6 +17,7 @@
 #include <coppice/runtime/node/orphan_reaper_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/outbox/relay_private.hpp>
+#include <coppice/runtime/store/membership_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <cstdlib>
@@ -106,6 +108,10 @@ node::implementation::implementation(node_options given, children::builder to_bu
     store->watch = links->beside();
     store->objection = store_objection(*options.config);
     if (options.config->store.replicas > 1) store->replicated = options.config->store;
+    if (const std::string text =
+            detail::zone_majority_warning(coppice::store::with_member_addresses(*options.config));
+        !text.empty())
+      log.remark(cluster_options::weight::warning, text);
     auto& queues = detail::queue_registry::of(detail::core_of(*home));
     queues.open_broker = [this, remark = remark_about("broker")](const std::string& queue) {
       return brokers.open(options, queue, remark);

@@ -82,6 +82,11 @@ std::vector<std::string> member_addresses(const store_config& store) {
   return all;
 }
 
+cluster_config with_member_addresses(cluster_config config) {
+  if (config.store.replicas > 1) config.store.members = member_addresses(config.store);
+  return config;
+}
+
 std::string peer_address_of(const std::string& at) {
   const std::size_t port = at.rfind(':') + 1;
   return at.substr(0, port) + std::to_string(std::stoi(at.substr(port)) + 1);

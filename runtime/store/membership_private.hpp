@@ -35,6 +35,8 @@ result<void> check_no_members_beside(const std::string& file);
 /// The members' addresses for clients. `members` in [store] takes precedence over the record, and
 /// the record over the nodes' hosts.
 std::vector<std::string> member_addresses(const store_config& store);
+/// `config` with those addresses as its `members`, if its store has `replicas`.
+cluster_config with_member_addresses(cluster_config config);
 /// Where the member at this address listens for the other members.
 std::string peer_address_of(const std::string& at);
 

@@ -134,6 +134,26 @@ address = "192.0.2.1:7101"
   CHECK_MESSAGE(!contains(warned.err, "beta"), warned.err);
 }
 
+TEST_CASE("config check and status warn of the zone that has most of the recorded members" *
+          doctest::test_suite("real_time")) {
+  const tools::folder f;
+  std::string text = "[cluster]\nname = 'shop'\nprofile = 'loopback'\n[tls]\ninsecure = true\n";
+  text += "[store]\nreplicas = 3\ndirectory = '.'\n";
+  for (const std::string n : {"1", "2", "3", "4"})
+    text += "[[node]]\nname = 'n" + n + "'\naddress = '127.0.0." + n + ":7101'\nzone = 'z" +
+            (n == "4" ? "1" : n) + "'\n";
+  const std::string file = f.file("shop.toml", text);
+  CHECK_FALSE(contains(tools::coppice({"status", file}).out, "zone"));
+
+  f.file("membership", "coppice members 1\n7\n127.0.0.1:1\n127.0.0.2:1\n127.0.0.4:1\nend\n");
+  const std::string warning = "warning: zone \"z1\" has 2 of the store's 3 members";
+  const auto checked = tools::coppice({"config", "check", file});
+  CHECK(checked.code == 0);
+  CHECK_MESSAGE(contains(checked.err, warning), checked.err);
+  const auto status = tools::coppice({"status", file});
+  CHECK_MESSAGE(contains(status.out, warning), status.out, status.err);
+}
+
 TEST_CASE("the file is cluster.toml, or what COPPICE_CONFIG names, or what is given") {
   const tools::folder f;
   const std::string good = f.file("good.toml", two_nodes);

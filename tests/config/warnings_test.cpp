@@ -23,6 +23,33 @@ std::vector<std::string> on_willow(const std::string& host) {
   return {};
 }
 
+/// A node for each letter of `zones`, on the hosts 127.0.0.1, 127.0.0.2 and so on. `-` is a node
+/// without a zone.
+std::string file_with_zones(std::string_view zones, const std::string& store) {
+  std::string text =
+      "[cluster]\nname = 'shop'\nprofile = 'loopback'\n[tls]\ninsecure = true\n[store]\n" + store;
+  for (std::size_t i = 0; i < zones.size(); ++i) {
+    const std::string n = std::to_string(i + 1);
+    text += "\n[[node]]\nname = 'n" + n + "'\naddress = '127.0.0." + n + ":7101'\n";
+    if (zones[i] != '-') text += std::string{"zone = '"} + zones[i] + "'\n";
+  }
+  return text;
+}
+
+std::string only_warning(const cluster_config& config) {
+  const std::vector<std::string> all = config_warnings(config, on_willow);
+  REQUIRE(all.size() <= 1);
+  return all.empty() ? "" : all.front();
+}
+
+std::string zone_warning(std::string_view zones, const std::string& store = "replicas = 3") {
+  return only_warning(tools::parse(file_with_zones(zones, store)).value());
+}
+
+std::string members_line(const std::string& warning) {
+  return warning.substr(std::min(warning.rfind("members = ["), warning.size()));
+}
+
 }  // namespace
 
 TEST_CASE("addresses that other machines cannot reach are warned of") {
@@ -64,4 +91,63 @@ TEST_CASE("without a look-up of one's own the system is asked for names") {
   const auto found = config_warnings(nodes_at({"10.0.0.1:7101", "0x7f000001:7102"}));
   REQUIRE(found.size() == 1);
   CHECK(found[0].starts_with("node n2: the host \"0x7f000001\" is 127.0.0.1 on this machine"));
+}
+
+TEST_CASE("a zone with a majority of the store's members is warned of, also on loopback") {
+  CHECK(zone_warning("aabbcc") ==
+        "zone \"a\" has 2 of the store's 3 members, so losing that zone stops durable actors and "
+        "singletons in all zones. If the store already exists, move one member at a time, as "
+        "docs/operating/replicas.md describes. To spread the members, set in [store]: "
+        "members = [\"127.0.0.1:7379\", \"127.0.0.5:7381\", \"127.0.0.3:7383\"]");
+  CHECK(
+      zone_warning("abcb", "replicas = 3\nmembers = ['127.0.0.1:1', '127.0.0.2:1', '127.0.0.4:1']")
+          .starts_with("zone \"b\" has 2 of"));
+}
+
+TEST_CASE("the suggested members are valid, and end the warning about zones") {
+  const std::string same_ports =
+      "replicas = 5\nmembers = ['127.0.0.1:1', '127.0.0.2:1', '127.0.0.3:1', '127.0.0.4:1', "
+      "'127.0.0.5:1']";
+  for (const auto& [zones, store] :
+       {std::pair<std::string, std::string>{"aaabbbccc", "replicas = 3"},
+        {"aaabbbccc", "replicas = 5"},
+        {"aa-bc", "replicas = 3"},
+        {"aaaaabc", same_ports}}) {
+    const std::string line = members_line(zone_warning(zones, store));
+    CAPTURE(line);
+    REQUIRE_FALSE(line.empty());
+    CHECK(zone_warning(zones, store.substr(0, store.find('\n')) + '\n' + line).empty());
+  }
+}
+
+TEST_CASE("a member is moved to a host without a member, and not to an optional node") {
+  CHECK(members_line(zone_warning("aaaabbc", "replicas = 5")) ==
+        R"(members = ["127.0.0.1:7379", "127.0.0.2:7381", "127.0.0.7:7383", "127.0.0.6:7385", )"
+        R"("127.0.0.5:7387"])");
+  cluster_config config = tools::parse(file_with_zones("aabcc", "replicas = 3")).value();
+  config.nodes[3].count = {.min = 0, .max = 1};
+  config.nodes[4].address = "[fd00::5]:7381";
+  CHECK(members_line(only_warning(config)) ==
+        R"(members = ["127.0.0.1:7379", "[fd00::5]:7382", "127.0.0.3:7383"])");
+}
+
+TEST_CASE("with two zones, the warning asks for a member in a third") {
+  const std::string warning = zone_warning("aaabbb");
+  CHECK(warning.find("needs a host in a third zone") != std::string::npos);
+  CHECK(members_line(warning) ==
+        R"(members = ["127.0.0.1:7379", "127.0.0.4:7381", "<host>:7383"])");
+  CHECK(zone_warning("aaabbb", "replicas = 3\nmembers = ['127.0.0.1:1', '127.0.0.4:1', 'oak:1']")
+            .empty());
+}
+
+TEST_CASE("zones are not warned of unless one is known to have a majority, and there is another") {
+  for (const char* const zones : {"abcabc", "aaa", "aa-", "---", "--abc"})
+    CHECK_MESSAGE(zone_warning(zones).empty(), zones);
+  CHECK(zone_warning("aabbcc", "replicas = 5").empty());
+  CHECK(zone_warning("aabbcc", "").empty());
+  CHECK(zone_warning("aabbcc", "url = 'etcd://127.0.0.1:2379'").empty());
+
+  cluster_config one_host = tools::parse(file_with_zones("aab", "replicas = 3")).value();
+  one_host.nodes[2].address = "127.0.0.2:7102";  // that host now has nodes of two zones
+  CHECK(only_warning(one_host).empty());
 }

@@ -65,3 +65,18 @@ TEST_CASE("a node logs as the cluster file says, except for what its program has
   const node alpha{options, [](children&) {}};
   CHECK(std::filesystem::exists(folder.path / "alpha.log"));
 }
+
+TEST_CASE("a node logs that one zone has a majority of the store's members") {
+  const tools::scratch folder;
+  std::string sections = "[log]\nfile = '" + folder.path.string() + "/{node}.log'\n" +
+                         "[store]\nreplicas = 3\ndirectory = '" + folder.path.string() + "'\n";
+  for (const std::string n : {"2", "3", "4"})
+    sections += "[[node]]\nname = 'n" + n + "'\naddress = '127.0.0." + n + ":7101'\nzone = '" +
+                (n == "4" ? "west" : "east") + "'\n";
+  {
+    const node alpha{options_with("shop", sections), [](children&) {}};
+  }
+  std::ifstream file{folder.path / "alpha.log"};
+  const std::string log{std::istreambuf_iterator<char>{file}, {}};
+  CHECK_MESSAGE(log.find("has 2 of the store's 3 members") != std::string::npos, log);
+}
