@@ -119,7 +119,7 @@ batch(simulation away failure_kind group group_troubles keyed late_commit overla
 batch(simulation modes outbox overload contested_queue quarantine announcement delayed_work held_work
       new_build contested_key replaced_process established_children)
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model)
-batch(simulation follow remote_room collector)
+batch(simulation follow remote_room collector zone)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers)

@@ -320,8 +320,12 @@ struct simulation::implementation {
     o.cluster = "simulated";
     o.node = n.name;
     for (const std::string& each : options.nodes)
-      o.nodes.push_back(
-          {each, {}, options.roles[each], each + ":7000", {}, options.optional.contains(each)});
+      o.nodes.push_back({each,
+                         options.zones[each],
+                         options.roles[each],
+                         each + ":7000",
+                         {},
+                         options.optional.contains(each)});
     o.limits = options.limits;
     o.bulk = options.bulk;
     o.allow = options.allow;

@@ -95,6 +95,8 @@ struct simulation_options {
   /// deployment. They are numbered after the nodes, and `start()` leaves them out. Such a process
   /// dials its peers, but their dials reach the node's own machine.
   std::vector<std::string> duplicates{};
+  /// By node, as `zone` in a cluster file.
+  std::map<std::string, std::string> zones{};
 };
 
 /// One node. Its process comes and goes; what is asked of that needs it to be `running`,
