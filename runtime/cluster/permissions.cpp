@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/cluster/permissions.hpp>
 
+#include <coppice/runtime/wire/admin_events_private.hpp>
+
 #include <algorithm>
 
 namespace coppice {
@@ -35,26 +37,21 @@ bool permissions::allow(const std::vector<std::string>& roles, std::string_view 
     return std::find(roles.begin(), roles.end(), role) != roles.end();
   };
   if (has(admin_role)) return true;
-  if (path == "/coppice.groups") return event == "coppice.hosting";  // nodes tell each other
-  if (path == "/coppice.modes") return event == "coppice.modes";
+  if (wire::needs_admin_role(path, event)) return false;
+  if (path == "/coppice.groups" || path == "/coppice.modes") return true;  // nodes tell each other
   if (path == "/coppice.dashboard") {
     const auto names_it = [&](const permission& rule) {
       return std::any_of(rule.roles.begin(), rule.roles.end(), has) &&
              std::find(rule.paths.begin(), rule.paths.end(), path) != rule.paths.end();
     };
-    return event == "coppice.dashboard.summary" ||
-           (event == "coppice.dashboard.read" &&
-            (rules_.empty() || std::any_of(rules_.begin(), rules_.end(), names_it)));
+    return event == "coppice.dashboard.summary" || rules_.empty() ||
+           std::any_of(rules_.begin(), rules_.end(), names_it);
   }
-  if (path.starts_with("/coppice.")) return false;
   if (event == "coppice.adopt") return true;  // it only makes a queue read the store
   if (event == "coppice.appended") return true;  // and this the followers of a journal
   // The name of the event inside a `coppice.deliver` is checked when it arrives.
   const bool relation =
       event == "coppice.watch" || event == "coppice.link" || event == "coppice.deliver";
-  const bool asks_a_queue =  // a rule may name it as any other
-      event == "coppice.queue" || event == "coppice.stray" || event == "coppice.stream";
-  if (event.starts_with("coppice.") && !relation && !asks_a_queue) return false;
   if (rules_.empty()) return true;
   return std::any_of(rules_.begin(), rules_.end(), [&](const permission& rule) {
     return std::any_of(rule.roles.begin(), rule.roles.end(), has) &&

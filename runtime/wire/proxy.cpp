@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/codec/shape.hpp>
 #include <coppice/actors/detail/shape_versions_private.hpp>
+#include <coppice/runtime/wire/admin_events_private.hpp>
 #include <coppice/runtime/wire/proxy_base_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -198,6 +199,8 @@ proxy::way_for& proxy::way(const event_type& event) {
       if (w.why.empty() && !found->allowed) {
         w.refused = errc::denied;
         w.why = "this node may not send " + std::string{event.wire_name} + " to that actor";
+        if (needs_admin_role(at_->path, event.wire_name))
+          w.why += ": it needs the role `admin` in its `roles` in the cluster file";
       } else if (w.why.empty()) {
         w.refused = errc{};
         note_schema(w);

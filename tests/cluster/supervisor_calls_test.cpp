@@ -154,6 +154,8 @@ TEST_CASE("who is no admin is denied each call to a supervisor elsewhere, and no
   CHECK(code(terminate_child{"desk"}) == errc::denied);
   CHECK(code(restart_child{"desk"}) == errc::denied);
   CHECK(code(delete_child{"desk"}) == errc::denied);
+  CHECK(c.ask(2, shop, count_children{}).error().message().find("needs the role `admin`") !=
+        std::string::npos);
   CHECK(c.nodes[1].outside().ask(c.shop.root(), which_child{"desk"}, 5s).value().incarnation == 1);
   // What starts a dynamic child is an event of the service.
   CHECK(c.ask(2, c.manager_at(2, "/shop/staff"), hire{7}));

@@ -215,7 +215,9 @@ TEST_CASE("what a node may not send is denied to it, on its side and on the othe
   s.open();
   s.beta.allowed = [](std::string_view, std::string_view event) { return event != "test.take"; };
   s.connect();
-  CHECK(s.ask(s.far(), take{1}).error().code() == errc::denied);
+  const error denied = s.ask(s.far(), take{1}).error();
+  CHECK(denied.code() == errc::denied);
+  CHECK(denied.message().find("admin") == std::string::npos);  // a rule can allow this event
   s.alpha.run.send(s.far(), note{"allowed"});
   s.settle();
   CHECK(s.notes.size() == 1);
