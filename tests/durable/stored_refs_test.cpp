@@ -2,6 +2,7 @@
 // The warning about refs in stored types.
 #include <coppice/runtime/durable/table.hpp>
 #include <coppice/runtime/queue/queue.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 #include <doctest/doctest.h>
 
@@ -51,6 +52,20 @@ struct device : durable<device_state, attach, find_session> {
   device_session on(const find_session&) { return {}; }
 };
 
+struct subscribers {
+  std::vector<ref<attach>> all{};
+};
+struct publish {
+  static constexpr std::string_view name = "stored_refs.publish";
+  using reply = done;
+};
+struct publisher : durable<subscribers, publish> {
+  done on(const publish&) {
+    change().all.emplace_back();
+    return {};
+  }
+};
+
 }  // namespace
 
 TEST_CASE("each ref in a stored type gets a warning at the start, with its type and field") {
@@ -70,4 +85,16 @@ TEST_CASE("each ref in a stored type gets a warning at the start, with its type 
   CHECK(warnings_with({"attach", "field=connection", "arrivals"}) == 1);
   CHECK(warnings_with({"device_session", "field=peer", "a reply"}) == 1);
   CHECK(warnings_with({}) == 5);
+}
+
+TEST_CASE("a singleton whose state has a typed ref gets one warning, however often it commits") {
+  groups_tools::stage s;
+  s.store.write_always();
+  ref<publish> news;
+  s.plant([&news](children& top) { news = top.singleton<publisher>("news"); });
+  for (int i = 0; i < 3; ++i) REQUIRE(s.run.ask(news, publish{}));
+  CHECK(std::ranges::count_if(s.run.logged(), [](const std::string& line) {
+          return line.find("a stored type contains a ref") != std::string::npos &&
+                 line.find("subscribers") != std::string::npos;
+        }) == 1);
 }
