@@ -90,6 +90,26 @@ class Chart(unittest.TestCase):
                 self.assertEqual("HorizontalPodAutoscaler/shop" in objects, "cpu" in settings)
                 self.assertEqual(checked_cluster_file(objects)["node"][0]["count"]["min"], 2)
 
+    def test_pods_are_spread_over_machines_and_zones(self) -> None:
+        pod = pod_template(render())
+        constraints = pod["spec"]["topologySpreadConstraints"]
+        self.assertEqual([each["topologyKey"] for each in constraints],
+                         ["kubernetes.io/hostname", "topology.kubernetes.io/zone"])
+        for each in constraints:
+            self.assertEqual(each["whenUnsatisfiable"], "ScheduleAnyway")
+            self.assertEqual(each["labelSelector"]["matchLabels"], pod["metadata"]["labels"])
+
+    def test_machines_without_a_zone_get_an_anti_affinity_unless_one_is_given(self) -> None:
+        pod = pod_template(render(affinity={"nodeAffinity": {"a": ["b"]}}))
+        affinity = pod["spec"]["affinity"]
+        self.assertEqual(affinity["nodeAffinity"], {"a": ["b"]})
+        [rule] = affinity["podAntiAffinity"]["preferredDuringSchedulingIgnoredDuringExecution"]
+        self.assertEqual(rule["podAffinityTerm"], {
+            "topologyKey": "kubernetes.io/hostname",
+            "labelSelector": {"matchLabels": pod["metadata"]["labels"]}})
+        own: dict[str, object] = {"podAntiAffinity": {}}
+        self.assertEqual(pod_template(render(affinity=own))["spec"]["affinity"], own)
+
     def test_one_pod_requires_no_peer(self) -> None:
         self.assertEqual(checked_cluster_file(render(replicas=1))["node"][0]["count"]["min"], 1)
 

@@ -32,16 +32,30 @@ spec:
     spec:
       {{- include "coppice.pod" (list . "-store") | nindent 6 }}
       terminationGracePeriodSeconds: 40  # preStop, and then the node's stop deadline of 25 s
-      {{- with .Values.affinity }}
-      affinity: {{ toJson . }}
-      {{- end }}
+      affinity:
+        {{- range $kind, $rules := .Values.affinity }}
+        {{ quote $kind }}: {{ toJson $rules }}
+        {{- end }}
+        {{- if not (hasKey (default dict .Values.affinity) "podAntiAffinity") }}
+        # The scheduler applies neither constraint below to machines without a zone label.
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    {{- include "coppice.nodeLabels" . | nindent 20 }}
+        {{- end }}
       topologySpreadConstraints:
+        {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
         - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
+          topologyKey: {{ . }}
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:
-              {{- include "coppice.nodeLabels" . | nindent 14 }}
+              {{- include "coppice.nodeLabels" $ | nindent 14 }}
+        {{- end }}
       containers:
         - name: node
           command: [coppice, run, $(POD_NAME)]
