@@ -27,6 +27,7 @@ void cell::follow(accepted_work& work) noexcept {
   const auto counts = [skips_background](const turn& t) {
     return !skips_background || !t.envelope || t.envelope->type->kind == node_kind::request;
   };
+  if (is_holding()) return;  // its messages wait for the end of a quarantine
   if (work.now == mailbox) {
     if (depth() > 0 && handled() < work.last_message) {
       bool is_stuck = turns_ != nullptr;  // behind a background handler
