@@ -129,6 +129,7 @@ void pass_report(decision& to, report_kind kind, child_index index, const cell* 
                  decision::actions& out) {
   switch (kind) {
     case report_kind::go_on: return to.go_on(now, out);
+    case report_kind::constructed: return to.constructed(index, incarnation, now, out);
     case report_kind::started: return to.started(index, incarnation, now, out);
     case report_kind::ignored: return to.ignored(index, incarnation, now, out);
     case report_kind::start_failed:

@@ -122,8 +122,16 @@ child_index decision::add(const child_spec& spec, std::uint32_t incarnation) {
 void decision::begin(time now, actions& out) {
   if (phase_ != phase::fresh) return;
   phase_ = phase::starting;
-  for (child_index c = first_; c != no_child; c = next(c)) plan_.then(plan::start, c);
+  for (child_index c = first_; c != no_child; c = next(c))
+    overlaps_ ? plan_.add(plan::start, c) : plan_.then(plan::start, c);
   plan_.begin(ready_);
+  advance(now, out);
+}
+
+void decision::constructed(child_index child, std::uint32_t incarnation, time now, actions& out) {
+  const record* r = current(child, incarnation);
+  if (!r || r->step == none || r->step != constructing_) return;
+  constructing_ = none;
   advance(now, out);
 }
 

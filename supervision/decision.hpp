@@ -158,6 +158,10 @@ class decision {
   /// decides when the other children stop.
   void leave_escalation_to_caller() noexcept { escalates_ = false; }
 
+  /// For children that do not depend on each other, under `one_for_one`, and before `begin`. Each
+  /// then starts as soon as the previous one is `constructed`, and all stop at once.
+  void overlap_children() noexcept { overlaps_ = true; }
+
   /// The index that the next child will have.
   child_index next_index() const noexcept {
     return free_children_.empty() ? static_cast<child_index>(children_.size())
@@ -167,6 +171,8 @@ class decision {
   // ---- inputs -----------------------------------------------------------------------------
   /// Starts all children in order, once.
   void begin(time now, actions& out);
+  /// Its constructor has returned. Optional, and of use only after `overlap_children`.
+  void constructed(child_index child, std::uint32_t incarnation, time now, actions& out);
   void started(child_index child, std::uint32_t incarnation, time now, actions& out);
   /// It has declined to run: its start is a success without an incarnation.
   void ignored(child_index child, std::uint32_t incarnation, time now, actions& out);
@@ -389,8 +395,11 @@ class decision {
   bool told_ = false;  ///< by its parent to stop
   bool noting_ = false;
   bool escalates_ = true;
+  bool overlaps_ = false;
   bool resting_ = false;  ///< a batch is full, and `go_on` is in flight
   child_index pausing_ = no_child;  ///< whose pause begins when the rest of its group is down
+  /// The start step whose constructor has to return before the plan takes another step.
+  plan::step_id constructing_ = none;
   action end_{action::kind::exit};  ///< what follows when all children are down
   plan plan_;
   std::vector<plan::step_id> ready_;

@@ -11,6 +11,7 @@ void decision::drop_plan() {
   ready_.clear();
   taken_ = 0;
   resting_ = false;
+  constructing_ = none;
 }
 
 /// Stops the other children of the group in reverse order. The group is all children or, under
@@ -39,7 +40,7 @@ void decision::stop_all(time now, actions& out) {
   phase_ = phase::stopping;
   pausing_ = no_child;
   drop_plan();
-  const bool together = brutal_ || spec_.strategy == strategy::simple_one_for_one;
+  const bool together = brutal_ || overlaps_ || spec_.strategy == strategy::simple_one_for_one;
   plan_.reserve(size_);
   if (together) ready_.reserve(size_);
   for (child_index c = last_; c != no_child; c = children_[c].previous)
@@ -57,6 +58,7 @@ bool decision::in_plan(child_index child) const noexcept {
 
 void decision::finish_step(record& r) {
   if (r.step == none) return;
+  if (r.step == constructing_) constructing_ = none;
   plan_.done(std::exchange(r.step, none), ready_);
 }
 
@@ -66,6 +68,7 @@ bool decision::take(plan::step_id step, actions& out) {
   record& r = children_[child];
   if (what == plan::start) {
     r.step = step;
+    if (overlaps_) constructing_ = step;
     launch(child, phase_ == phase::regrouping || r.incarnation > 0, out);
     return false;
   }
@@ -98,7 +101,7 @@ bool decision::take(plan::step_id step, actions& out) {
 /// Executes the ready steps; those that do not fit into this batch are left to `go_on`.
 void decision::advance(time now, actions& out) {
   while (taken_ < ready_.size()) {
-    if (resting_) return;
+    if (resting_ || constructing_ != none) return;
     if (out.size() >= batch) {
       resting_ = true;
       out.push_back({.what = action::kind::rest});

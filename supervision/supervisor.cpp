@@ -142,6 +142,11 @@ supervisor::~supervisor() {
   scope_->forget_missing(cell_);
 }
 
+void supervisor::overlap_children() noexcept {
+  overlaps_ = true;
+  cell_->hear_of_constructions();
+}
+
 milliseconds supervisor::now() const noexcept { return milliseconds{cell_->now()}; }
 
 /// Children that no builder has added end with this incarnation.
@@ -179,6 +184,7 @@ void supervisor::build() {
                           },
                           this, true};
   mind_.emplace(all.spec_, names, chance());
+  if (overlaps_) mind_->overlap_children();
   told_all_ = scope_->followed.load(std::memory_order_relaxed);
   mind_->note_changes(told_all_);
   for (std::uint32_t i = 0; i < all.specs_.size(); ++i)

@@ -182,6 +182,13 @@ class cell {
   /// `index`: what the parent calls it in the reports that follow. `in_order`: its end is told to
   /// the parent's mailbox as well, as `child_ended`.
   void start(bool drop_mailbox, std::uint32_t index = 0, bool in_order = false) noexcept;
+  /// From now on, a child with a `started()` also reports the end of its constructor.
+  void hear_of_constructions() noexcept {
+    marks_.fetch_or(hears_of_constructions, std::memory_order_relaxed);
+  }
+  /// Makes that report, if the parent wants it. An actor that represents a process calls this
+  /// itself, because the constructor that counts runs in the process.
+  void report_construction() noexcept;
   /// Answers `x`, a credit, ahead of all events.
   void probe(request* x) noexcept;
   /// `until`: when the deadline passes the incarnation is destroyed without `stopping`.
@@ -609,7 +616,8 @@ class cell {
   std::atomic<bool> traps_{false};
   std::atomic<bool> has_timers_{false};
   std::atomic<bool> has_diagnostics_{false};
-  static constexpr std::uint8_t has_ownership = 1, has_postponed = 2, leaves = 4;
+  static constexpr std::uint8_t has_ownership = 1, has_postponed = 2, leaves = 4,
+                                hears_of_constructions = 8;
   std::atomic<std::uint8_t> marks_{0};  ///< these, which are never cleared
   const bool is_owned_;
   std::atomic<std::uint8_t> caf_marks_{0};  ///< CAF has had a handle; the address has ended

@@ -54,6 +54,7 @@ void cell::make_incarnation(bool fresh_mailbox) {
       else factory_->construct(factory(), object_place());
     }
     object_ = object_place();
+    if (type_->started && !type_->process) report_construction();
     if (type_->started) type_->started(object_, *this);
   } catch (...) {
     const exit_reason why = reason_of(caught());
@@ -61,6 +62,11 @@ void cell::make_incarnation(bool fresh_mailbox) {
     return;
   }
   if (state() == cell_state::starting && !turns_) start_completed();
+}
+
+void cell::report_construction() noexcept {
+  if (parent_ && (parent_->marks_.load(std::memory_order_relaxed) & hears_of_constructions))
+    report(report_kind::constructed, {});
 }
 
 void cell::start_completed() {

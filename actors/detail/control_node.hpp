@@ -41,6 +41,7 @@ enum class report_kind : std::uint8_t {
   start_failed,
   ended,
   go_on,  ///< from a supervisor to itself: it had more to do than others can wait for
+  constructed,  ///< `started()` is about to run; see `cell::hear_of_constructions`
 };
 
 struct control_node : node {

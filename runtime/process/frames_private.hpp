@@ -34,6 +34,8 @@ struct start {
   bool own_thread = false;
   std::uint32_t shutdown_ms = 0;
 };
+/// The actor's constructor has returned, and its `started()` is about to run.
+struct constructed {};
 struct ready {};
 /// From the node, a request to stop. From the process, the actor's end.
 struct end {
@@ -95,7 +97,7 @@ struct over_limit {
 };
 
 using head = std::variant<start, ready, end, message, outcome, turn_end, release, log_entry,
-                          readiness, dead_letters, metrics, over_limit, label>;
+                          readiness, dead_letters, metrics, over_limit, label, constructed>;
 
 }  // namespace frames
 

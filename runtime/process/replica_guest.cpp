@@ -53,6 +53,12 @@ actor_type replica_guest::type_for(const actor_type& own) {
   t.redirect_label = [](const cell& here, std::string_view text) {
     guest_of(here).send(frames::label{std::string{text}});
   };
+  // A report to the parent's stub would wait for a worker, which `started()` may block.
+  if (own.started)
+    t.started = [](void* object, cell& here) {
+      guest_of(here).send(frames::constructed{});
+      guest_of(here).class_.own->started(object, here);
+    };
   if (own.stopping)
     t.stopping = [](void* object, cell& here, const exit_reason& why) {
       guest_of(here).status_.is_stopping = 1;

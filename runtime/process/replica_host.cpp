@@ -133,6 +133,11 @@ bool replica_host::on_frame(const frames::head& head, reader& body) {
       head);
 }
 
+bool replica_host::take(const frames::constructed&, reader&) {
+  cell_->report_construction();
+  return true;
+}
+
 bool replica_host::take(const frames::ready&, reader&) {
   if (!enforce_memory_limit()) on_ready();
   return true;

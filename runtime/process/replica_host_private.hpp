@@ -45,6 +45,7 @@ class replica_host final : public process_owner {
 
   // Each returns false for a frame that makes no sense.
   bool on_frame(const frames::head& head, reader& body);
+  bool take(const frames::constructed&, reader&);
   bool take(const frames::ready&, reader&);
   bool take(const frames::end& end, reader&);
   bool take(const frames::message& head, reader& body);

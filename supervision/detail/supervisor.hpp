@@ -225,6 +225,9 @@ class supervisor
   void on(const detail::list_on& l);
 
  protected:
+  /// Only in a constructor. The children's `started()` and `stopping` then overlap, but their
+  /// constructors still run one at a time, in order.
+  void overlap_children() noexcept;
   /// Starts a dynamic child under the next number.
   void start_numbered(const detail::child_maker& maker, detail::open_call call);
   /// The same under a name, without a limit, where the place says so.
@@ -296,6 +299,7 @@ class supervisor
   builder build_;
   const std::shared_ptr<const dynamic_spec> dynamic_;  ///< null: an ordinary supervisor
   bool root_;
+  bool overlaps_ = false;
   bool told_all_ = false;  ///< to those who follow the tree: each child once, if need be
 
   std::optional<decision> mind_;

@@ -6,7 +6,9 @@
 namespace coppice::detail {
 
 group::group(const supervisor_place& where, builder build, const pool_setup& options)
-    : supervisor(where, std::move(build)), router_(new router{*this, options}) {}
+    : supervisor(where, std::move(build)), router_(new router{*this, options}) {
+  overlap_children();
+}
 
 group::~group() = default;
 
@@ -35,7 +37,8 @@ void group::child_report(control_node& report) {
     return;
   }
   if (report.report == report_kind::started) router_->serve();
-  else if (report.report != report_kind::go_on) report.from->tell(control::give_back);
+  else if (report.report != report_kind::go_on && report.report != report_kind::constructed)
+    report.from->tell(control::give_back);
   supervisor::child_report(report);
 }
 

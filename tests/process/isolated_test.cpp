@@ -127,6 +127,41 @@ class worker : public actor<job, interleaved<echo>, swap_refs, ask_group, hold, 
   metrics::gauge level_{"ink_level", "Ink."};
 };
 
+/// Replies to all requests once it has three, so each caller waits for two others.
+class meeting_point : public actor<hold> {
+ public:
+  void on(hold, reply_slot<done> slot) {
+    waiting_.push_back(std::move(slot));
+    if (waiting_.size() < 3) return;
+    for (reply_slot<done>& each : std::exchange(waiting_, {})) each.answer(done{});
+  }
+
+ private:
+  std::vector<reply_slot<done>> waiting_;
+};
+
+class meeting_guest : public actor<job> {
+ public:
+  meeting_guest(ref<hold> point, ref<record> to)
+      : point_(std::move(point)), journal_(std::move(to)) {
+    send(journal_, record{path() + ' '});
+  }
+  task<> started() { return meet(); }
+  task<> stopping(const exit_reason&) { return meet(); }
+  done on(const job&) { return {}; }
+
+ private:
+  task<> meet() {
+    auto met = ask(point_, hold{}, 60s);
+    const auto outcome = co_await met;
+    auto noted = ask(journal_, record{outcome ? "met " : "alone "}, 60s);
+    (void)co_await noted;
+  }
+
+  ref<hold> point_;
+  ref<record> journal_;
+};
+
 struct shop : stage {
   explicit shop(const group_options& group = {.id = "pool"}, isolation_options limits = {},
                 const char* start = "", bool is_real = either())
@@ -289,6 +324,20 @@ TEST_CASE("a stop lets the handler and `stopping` finish, up to its deadline") {
     CHECK(s.take(std::move(running)).has_value() == (ms == 20));
     CHECK(s.journal_text() == (ms == 20 ? "work stopped " : "work "));
   }
+}
+
+TEST_CASE("isolated replicas are constructed in order, and start and stop together") {
+  stage s{stage::either()};
+  const ref<hold> point = s.system().spawn<meeting_point>({.id = "point"});
+  const ref<record> notes = s.system().spawn<journal>({.id = "journal"});
+  s.plant([&](children& top) {
+    top.isolated<meeting_guest>(
+        {.id = "pool", .replicas = 3, .child = {.shutdown = 20s, .start_deadline = 20s}}, {}, point,
+        notes);
+  });
+  REQUIRE(s.ask(notes, record{})->text == "/top/pool/1 /top/pool/2 /top/pool/3 met met met ");
+  s.stop();
+  CHECK(s.ask(notes, record{})->text.ends_with("/3 met met met met met met "));
 }
 
 TEST_CASE("a cycle of asks fails at once, and a link ends the replica with a reason") {

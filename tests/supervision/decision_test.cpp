@@ -79,6 +79,7 @@ struct supervisor {
   }
   std::string begin() { return mind.begin(now, out), done(); }
   std::string judged(child_index c) { return mind.judge(c, last(c), now, out), done(); }
+  std::string constructed(child_index c) { return mind.constructed(c, last(c), now, out), done(); }
   std::string started(child_index c) { return mind.started(c, last(c), now, out), done(); }
   std::string start_failed(child_index c) {
     return mind.start_failed(c, last(c), crash(), now, out), done();
@@ -910,4 +911,47 @@ TEST_CASE("terminating an independent child during its backoff involves no sibli
   REQUIRE(s.mind.state(2) == child_state::restarting);
   s.mind.terminate_child(2, 7, s.out);
   CHECK(s.done() == "answer 7 done, hold 2#1");
+}
+
+TEST_CASE("an overlapping start waits only for the previous constructor") {
+  supervisor s{{}, std::vector<child_spec>(4)};
+  s.mind.overlap_children();
+  CHECK(s.begin() == "start 0#1");
+  CHECK(s.constructed(0) == "start 1#1");
+  CHECK(s.constructed(0).empty());
+  CHECK(s.started(0).empty());
+  CHECK(s.started(1) == "start 2#1");  // without `started()`, a child reports only this
+  CHECK(s.constructed(2) == "start 3#1");
+  CHECK(s.started(3).empty());
+  CHECK(s.started(2) == "up");
+  CHECK(s.stop() == "stop 3#1, stop 2#1, stop 1#1, stop 0#1");
+  for (const child_index c : {1U, 3U, 0U}) CHECK(s.stopped(c).empty());
+  CHECK(s.stopped(2) == "exit shutdown");
+}
+
+TEST_CASE("a stop during an overlapping start begins no further child") {
+  supervisor s{{}, std::vector<child_spec>(3)};
+  s.mind.overlap_children();
+  s.begin();
+  s.constructed(0);
+  CHECK(s.stop() == "stop 1#1, stop 0#1");
+  CHECK(s.constructed(1).empty());
+  CHECK(s.stopped(0).empty());
+  CHECK(s.stopped(1) == "exit shutdown");
+}
+
+TEST_CASE("an overlapping start continues only when a late constructor has ended") {
+  supervisor s{{}, std::vector<child_spec>(2, {.backoff = {}})};
+  s.mind.overlap_children();
+  s.begin();
+  CHECK(s.late(0) == "kill 0#1");
+  CHECK(s.ended(0, exit_reason::killed()) == "start_error 0#1, retry 0#1, start 1#1");
+  CHECK(s.started(1) == "up");
+}
+
+TEST_CASE("an ordinary start does not continue after a constructor") {
+  supervisor s{{}, std::vector<child_spec>(2)};
+  s.begin();
+  CHECK(s.constructed(0).empty());
+  CHECK(s.started(0) == "start 1#1");
 }

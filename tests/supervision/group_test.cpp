@@ -7,6 +7,7 @@
 #include <coppice/actors/outside.hpp>
 
 #include <set>
+#include <thread>
 
 using namespace coppice;
 using namespace stage;
@@ -84,6 +85,73 @@ struct pool : world {
 
   sheet paper;
   copy_::address all;
+};
+
+/// Notes its constructor in `paper`, and needs 2 s for each of `started()` and `stopping`.
+class slow_replica : public actor<note> {
+ public:
+  slow_replica(sheet* paper, std::atomic<int>* alive) : sheet_(paper), alive_(alive) {
+    sheet_->log.add(id_);
+    if (sheet_->broken.contains(id_)) throw std::runtime_error("no disk");
+    ++*alive_;
+  }
+  ~slow_replica() { --*alive_; }
+  task<> started() {
+    auto connecting = pause(sheet_->broken.contains(id_ + " hangs") ? 1h : 2s);
+    co_await connecting;
+    if (sheet_->broken.contains(id_ + " is refused")) throw std::runtime_error("refused");
+  }
+  task<> stopping(const exit_reason&) {
+    auto flushing = pause(sheet_->broken.contains(id_ + " cannot flush") ? 1h : 2s);
+    co_await flushing;
+    sheet_->log.add("flushed");
+  }
+  void on(const note&) {}
+
+ private:
+  sheet* sheet_;
+  std::atomic<int>* alive_;
+  std::string id_ = path().substr(path().rfind('/') + 1);
+};
+
+/// Four slow replicas, between the ordinary children `before` and `after`.
+struct slow_pool : world {
+  explicit slow_pool(std::uint64_t seed, std::set<std::string> broken = {}) : world(seed) {
+    paper.broken = std::move(broken);
+    open([this](children& shop) {
+      shop.add<worker>("before", habits("before"));
+      all = shop.replicas<slow_replica>({.id = "pool", .replicas = 4}, &paper, &alive);
+      shop.add<worker>("after", habits("after"));
+    });
+  }
+  ~slow_pool() {  // the replicas use `paper` until they have ended
+    stop();
+    run.advance(1min);
+  }
+  std::string states() { return world::states(*supervisor_at(all)); }
+
+  sheet paper;
+  ref<note> all;
+};
+
+/// Blocks in `started()` and in `stopping`.
+class blocking_replica : public actor<note> {
+ public:
+  struct stages {
+    diary log;
+    barrier starting, stopping;
+  };
+  explicit blocking_replica(stages* at) : at_(at) {
+    at_->log.add(path() + " begins");
+    std::this_thread::yield();
+    at_->log.add("ends");
+  }
+  void started() { at_->starting.pass(); }
+  void stopping(const exit_reason&) { at_->stopping.pass(); }
+  void on(const note&) {}
+
+ private:
+  stages* at_;
 };
 
 std::string refusal(const group_spec& spec) {
@@ -246,6 +314,101 @@ TEST_CASE("when the group ends all that waits is answered") {
   CHECK(pool::said(waits) == "stopped");
   auto late = w.begin();
   CHECK(pool::said(late) == "gone");
+}
+
+TEST_CASE("replicas are constructed in order, and wait in started() and stopping together") {
+  for (const auto seed : seeds) {
+    slow_pool w{seed};
+    CHECK(w.paper.log.take() == "1, 2, 3, 4");
+    w.run.advance(1900ms);
+    CHECK(w.log.take() == "before1 starts, before1 runs");
+    w.run.advance(200ms);
+    CHECK(w.log.take() == "after1 starts, after1 runs");
+    CHECK(w.states() == "1 running#1, 2 running#1, 3 running#1, 4 running#1");
+
+    w.stop();
+    w.run.advance(1900ms);
+    CHECK(w.log.take() == "after1 stops, after1 ends");
+    w.run.advance(200ms);
+    CHECK(w.paper.log.take() == "flushed, flushed, flushed, flushed");
+    CHECK(w.log.take() == "before1 stops, before1 ends");
+    CHECK(w.told.brief.take().empty());
+  }
+}
+
+TEST_CASE("replicas that fail to start delay no other, and are tried again") {
+  for (const auto seed : seeds) {
+    slow_pool w{seed, {"1", "2 hangs", "3 is refused"}};
+    CHECK(w.paper.log.take() == "1, 2, 3, 4");
+    w.run.advance(4900ms);
+    CHECK(w.told.brief.take() == "start_error 1#1 start_failed, start_error 3#1 start_failed");
+    CHECK_FALSE(w.tree->up());
+    w.paper.broken.clear();
+    w.run.advance(200ms);  // the start deadline of replica 2 passes
+    CHECK(w.tree->up());
+    w.run.advance(3s);
+    CHECK(w.states() == "1 running#2, 2 running#2, 3 running#2, 4 running#1");
+  }
+}
+
+TEST_CASE("a replica that misses its shutdown time is killed, and the others finish") {
+  slow_pool w{1, {"2 cannot flush", "4 cannot flush"}};
+  w.run.advance(3s);
+  w.paper.log.take();
+  w.stop();
+  w.run.advance(5100ms);
+  CHECK(w.tree->ended());
+  CHECK(w.paper.log.take() == "flushed, flushed");
+  CHECK(w.told.brief.lines().size() == 2);
+}
+
+TEST_CASE("a group that is stopped or killed while its replicas start ends them all at once") {
+  for (const auto seed : seeds)
+    for (const bool is_killed : {false, true}) {
+      CAPTURE(is_killed);
+      slow_pool w{seed};
+      w.run.advance(1s);
+      REQUIRE(w.paper.log.take() == "1, 2, 3, 4");
+      if (is_killed) kill(w.all);
+      else w.stop();
+      w.run.run_until_idle();
+      CHECK(w.tree->ended());
+      CHECK(w.alive == 0);
+      w.run.advance(10s);
+      CHECK(w.paper.log.take().empty());
+    }
+}
+
+TEST_CASE("the replicas of a restarted group also start together") {
+  slow_pool w{1};
+  w.run.advance(3s);
+  w.paper.log.take();
+  kill(w.all);
+  w.run.advance(2100ms);
+  CHECK(w.paper.log.take() == "1, 2, 3, 4");
+  CHECK(w.states() == "1 running#2, 2 running#2, 3 running#2, 4 running#2");
+}
+
+TEST_CASE("replicas with threads of their own block together, except in their constructors" *
+          doctest::test_suite("real_time")) {
+  blocking_replica::stages at;
+  coppice::system home;
+  supervised_tree tree{
+      home, "shop", [&at](children& shop) {
+        shop.replicas<blocking_replica>(
+            {.id = "pool",
+             .replicas = 3,
+             .child = {.shutdown = hang, .start_deadline = hang, .own_thread = true}},
+            &at);
+      }};
+  CHECK(at.starting.wait_until_inside(3));
+  CHECK(at.log.take() ==
+        "/shop/pool/1 begins, ends, /shop/pool/2 begins, ends, /shop/pool/3 begins, ends");
+  at.starting.open();
+  CHECK(tree.wait_until_up(hang));
+  tree.request_stop();
+  CHECK(at.stopping.wait_until_inside(3));
+  at.stopping.open();
 }
 
 TEST_CASE("its copies can be stopped and started by hand, and no other child is added") {
