@@ -23,13 +23,20 @@ class host_audit::monitor final : public actor<host_audit_due> {
     if (of_.is_stopping()) return publish({}, poll);
     const group_hosts& hosts = cluster_shell_access::of(*of_.nodes).hosts();
     const bool is_up = of_.is_tree_up();
+    const bool is_alone = of_.config->nodes.size() == 1;
+    const bool has_handed_over = !is_alone && hosts.draining();
     auto elsewhere = declared_groups_of(cell_->home());
     std::erase_if(elsewhere, [&](const auto& each) {
       return !host_rules::needs_host(each.second) ||
-             (!hosts.draining() && context_of(*cell_).has_role(each.second.role));
+             (!has_handed_over && context_of(*cell_).has_role(each.second.role));
     });
     log_unknown_roles(elsewhere);
-    if (elsewhere.empty()) return publish({}, is_up ? poll : starting_poll);
+    if (elsewhere.empty() || is_alone) {  // a single node has no views of its keyed groups
+      std::vector<host_rules::group> groups;
+      groups.reserve(elsewhere.size());
+      for (const auto& [path, group] : elsewhere) groups.push_back({group});
+      return publish(std::move(groups), is_up ? poll : starting_poll);
+    }
     using look_at_all = group_hosts::look_at_all;
     ask(detail_ref::make<ref<look_at_all>>(detail_ref::get(hosts.follower())), look_at_all{},
         look_timeout)

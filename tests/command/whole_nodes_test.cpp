@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/admin/groups.hpp>
 #include <coppice/runtime/http/http.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/queue.hpp>
@@ -8,10 +9,12 @@
 
 #include <chrono>
 #include <memory>
+#include <set>
 #include <string>
 #include <thread>
 #include <vector>
 
+#include "eventually.hpp"
 #include "ports.hpp"
 #include "tools.hpp"
 
@@ -141,4 +144,52 @@ TEST_CASE_FIXTURE(tools::folder, "coppice queue names the role that no running n
   const auto got = tools::coppice({"queue", "--config", cluster});
   CHECK_MESSAGE(contains(got.out, "naps: no running node has its role 'sleeper'"), got.out,
                 got.err);
+}
+
+TEST_CASE_FIXTURE(tools::folder, "a single node reports its groups' roles, and those it lacks") {
+  cluster = file("cluster.toml",
+                 "[cluster]\nname = 'shop'\n[tls]\ninsecure = true\n[[node]]\n"
+                 "name = 'alpha'\nroles = ['data']\naddress = 'unix:" +
+                     path + "/alpha'\nhttp = '" + free_address() + "'\n");
+  node_options options;
+  options.name = "shop";
+  options.config = std::make_shared<const cluster_config>(read_config(cluster).value());
+  options.node = "alpha";
+  options.workers = 2;
+  options.log.level = log_level::off;
+  const children::builder add_beds = [](children& to) {
+    to.subtree("floor", [](children& floor) {
+      floor.replicas<sleeper>({.id = "beds", .role = "data"});
+      floor.queue({.id = "naps", .role = "sleeper"}, ref<nap>{});
+    });
+  };
+  supervisor_ref root;
+  node alpha{options, [&](children& top) {
+               root = top.self();
+               top.supervise("main", add_beds);
+             }};
+  REQUIRE(alpha.start());
+  const children::builder add_annex = [](children& to) {
+    to.subtree("floor", [](children& floor) { floor.replicas<sleeper>({.id = "beds"}); });
+  };
+  REQUIRE(alpha.outside().ask(root, start_supervisor({.id = "annex"}, add_annex), 20s));
+
+  const auto text = command::answer_of(*options.config, options.config->nodes[0], "/api/groups");
+  const command::node_groups got = command::read_groups(text.value()).value();
+  std::set<std::string> rows;
+  for (const http::group_row& row : got.report.groups)
+    rows.insert(row.path + " '" + row.role.value_or("?") + "'" +
+                (row.is_hosted == true ? " hosted" : "") + (row.is_added_later ? " later" : ""));
+  const std::set<std::string> expected{"/shop/annex/floor/beds '' hosted later",
+                                       "/shop/main/floor/beds 'data' hosted"};
+  CHECK_MESSAGE((rows == expected), text.value());
+
+  // A single node does not list its keyed groups, such as a queue's partitions.
+  tools::said status;
+  CHECK(tools::eventually([&] {
+    status = tools::coppice({"status", "--strict", "--config", cluster});
+    return status.code == 1;
+  }));
+  CHECK_MESSAGE(contains(status.out, "role 'sleeper', which a host of the group /shop/main/floor/"),
+                status.out);
 }
