@@ -44,7 +44,7 @@ batch(actors backlog early_wake fairness queue_claim many_actors overflow_advice
 batch(actors outside deferred_work stress missing_threads own_thread eventually codec_peers
       busy_workers)
 
-batch(supervision last_messages backoff_model budget choice decision guard_rules id_index plan spec
+batch(supervision placement_rules last_messages backoff_model budget choice decision guard_rules id_index plan spec
       verdict)
 batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed
       failure_account)

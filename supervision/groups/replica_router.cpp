@@ -125,7 +125,9 @@ void group::router::update_nodes(group_peers&& elsewhere) {
 /// On a drained node, tells the registry once no requests from other nodes remain.
 void group::router::tell_if_empty() {
   if (!leaving_ || told_empty_ || !registry_) return;
-  if (!elsewhere_.empty() && !placed_.rules().may_release()) return;
+  if (!elsewhere_.empty() && !placed_.rules().may_release() &&
+      context_of(*group_.cell_).rules.refuse_while_draining)
+    return;
   ledger_->awaited = true;
   const bool any = std::any_of(wait_queue_.begin(), wait_queue_.end(),
                                [](const auto& entry) { return entry.second.routed.what->remote; });

@@ -53,7 +53,7 @@ TEST_CASE_FIXTURE(two_peers, "a drained peer is listed, but gets no requests") {
   const auto routes = peers.routes_to("/shop/stock", true);
   REQUIRE(routes.size() == 1);
   CHECK(routes[0].peer == second_peer);
-  CHECK(routes[0].stalled_shards == 4);
+  CHECK(peers.stalled_shards(routes[0].peer) == 4);
   CHECK(peers.drained("/shop/stock") == 1);
   CHECK(peers.places_of("/shop/other").empty());
 }

@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// The rules of `placement` that the simulations do not reach: its limits, and earlier releases.
+#include <coppice/supervision/groups/placement_private.hpp>
+
+#include <doctest/doctest.h>
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+using namespace coppice::detail;
+using route_kind = placement::destination::kind;
+
+namespace {
+
+placement_view hosts(std::initializer_list<const char*> names) {
+  placement_view view{.has_met_peers = true};
+  for (const char* name : names)
+    view.members.push_back({static_cast<std::uint32_t>(view.members.size()), name, 1, true});
+  return view;
+}
+
+/// The placement on the first member of `view`.
+struct placed_node {
+  placed_node(placement_kind kind, placement_view first)
+      : view(std::move(first)), rules{kind, "group", view.members.front(), now} {
+    update();
+  }
+  void update() {
+    rules.on_view(view, now);
+    rules.on_flushed(now);
+  }
+  void pass(tick time) {
+    for (const tick end = now + time; now < end;) rules.on_time(now += placement::poll_ms);
+  }
+  void agree() {
+    for (placement_member& m : view.members) m.state = {.view = rules.view(), .is_sealed = true};
+    update();
+    rules.on_kept_keys({}, now);
+  }
+  std::string key_of(std::uint32_t node) {
+    for (int i = 0;; ++i)
+      if (std::string key = std::to_string(i); rules.owner_of(key, now) == node) return key;
+  }
+  route_kind route(const std::string& key) { return rules.route(key, now).what; }
+
+  tick now = 1;
+  placement_view view;
+  placement rules;
+};
+
+}  // namespace
+
+TEST_CASE("a new group waits 3 s for a silent peer, without its own pauses") {
+  placement_view alone = hosts({"a"});
+  alone.has_met_peers = false;
+  placed_node n{placement_kind::durable_keys, alone};
+  n.rules.on_time(n.now += 60'000);
+  n.pass(2'500);
+  CHECK(n.route("x") == route_kind::meeting);
+  n.pass(500);
+  CHECK(n.route("x") == route_kind::send);
+  CHECK_FALSE(n.rules.needs_time());
+}
+
+TEST_CASE("only the keys that move wait for a member that disagrees, and only for a time") {
+  placed_node n{placement_kind::plain_keys, hosts({"a", "b"})};
+  n.agree();
+  n.view.members.push_back({2, "c", 1, true});
+  tick limit = placement::patience_ms;
+  SUBCASE("it is up") {}
+  SUBCASE("it is suspect") {
+    n.view.members[1].is_suspect = true;
+    limit *= 4;
+  }
+  n.update();
+  n.pass(limit - 200);
+  CHECK(n.route(n.key_of(0)) == route_kind::send);
+  CHECK(n.route(n.key_of(1)) == route_kind::send);
+  CHECK(n.route(n.key_of(2)) == route_kind::moving);
+  n.pass(300);
+  n.rules.on_kept_keys({}, n.now);
+  CHECK(n.route(n.key_of(2)) == route_kind::send);
+}
+
+TEST_CASE("all moving keys wait while a host keeps more of them than it can list") {
+  placed_node n{placement_kind::plain_keys, hosts({"a", "b"})};
+  n.agree();
+  n.view.members.push_back({2, "c", 1, true});
+  n.update();
+  for (placement_member& m : n.view.members) m.state = {.view = n.rules.view(), .is_sealed = true};
+  n.update();
+  const std::string key = n.key_of(2);
+  std::vector<std::string_view> kept(placement::max_kept_keys + 1, "another key");
+  n.rules.on_kept_keys(kept, n.now);
+  CHECK(n.rules.state().kept.empty());
+  CHECK(n.route(key) == route_kind::moving);
+  kept.pop_back();
+  n.rules.on_kept_keys(kept, n.now);
+  CHECK(n.route(key) == route_kind::send);
+}
+
+TEST_CASE("beside an earlier release, plain keys leave an unready peer at once, as they do there") {
+  placed_node n{placement_kind::plain_keys, hosts({"a", "b"})};
+  n.agree();
+  const std::string key = n.key_of(1);
+  n.view.members[1].is_ready = false;
+  n.update();
+  CHECK(n.rules.route(key, n.now).node == 1);
+  n.view.has_earlier_release = true;
+  n.update();
+  CHECK(n.route(key) == route_kind::send);
+  CHECK(n.rules.route(key, n.now).node == placement::here);
+}
+
+TEST_CASE("beside an earlier release, a singleton goes to the node that its id selects") {
+  placed_node probe{placement_kind::durable_singleton, hosts({"a", "b"})};
+  const bool is_a_selected = probe.rules.owner_of("0", 1) == 0;
+  placed_node n{placement_kind::durable_singleton, hosts({is_a_selected ? "b" : "a"})};
+  REQUIRE(n.rules.serves("0", n.now));
+  n.view.members.push_back({1, is_a_selected ? "a" : "b", 1, true});
+  n.update();
+  CHECK(n.rules.serves("0", n.now));
+  CHECK(n.rules.route("0", n.now).node == placement::here);
+  n.view.has_earlier_release = true;
+  n.update();
+  CHECK(n.rules.is_foreign("0", n.now));
+  CHECK(n.rules.may_release());
+  CHECK(n.rules.route("0", n.now).node == 1);
+}
