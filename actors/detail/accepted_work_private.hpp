@@ -8,8 +8,8 @@
 
 namespace coppice::detail {
 
-/// Follows the work that an actor has at one moment, and ignores what it begins later. An actor that
-/// always has a request open is never idle, but it does finish that work. See `cell::follow`.
+/// Follows the work that an actor has at one moment, and ignores what it begins later. An actor
+/// that always has a request open is never idle, but it does finish that work. See `cell::follow`.
 struct accepted_work {
   /// Each stage includes what the previous one has begun: a message starts a handler, and a handler
   /// leaves requests that have a continuation.

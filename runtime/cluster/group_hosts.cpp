@@ -587,8 +587,8 @@ class group_hosts::teller final
     for (const auto& to : peers_.routes_to(path, g.needs_ready_node())) {
       const others::node& peer = others_->nodes[to.peer];
       if (ref<> there = address_on(peer.name, path))
-        places.all.push_back({to.peer, std::move(there), to.group.copies, peer.near,
-                              to.is_degraded, to.group.max_copies});
+        places.all.push_back({to.peer, std::move(there), to.group.copies, peer.near, to.is_degraded,
+                              to.group.max_copies});
     }
     ask(g.who, std::move(places), period)
         .then([this, heard, path, who = g.who](const result<done>& known) {

@@ -12,7 +12,8 @@
 
 namespace coppice::detail {
 
-/// The local actors whose keys belong to other nodes. Each is stopped once it has finished its work.
+/// The local actors whose keys belong to other nodes. Each is stopped once it has finished its
+/// work.
 class keyed_group::departures {
  public:
   explicit departures(keyed_group& of) : group_(of) {}

@@ -13,8 +13,8 @@ namespace coppice::detail {
 
 namespace {
 
-/// Without a hand-over, other nodes may route differently for a moment. An actor whose key has moved
-/// is therefore passivated only after this delay.
+/// Without a hand-over, other nodes may route differently for a moment. An actor whose key has
+/// moved is therefore passivated only after this delay.
 constexpr tick passivation_delay = 1'000;
 /// A second instance of a singleton stays for this long after another node has last used it.
 constexpr tick spare_singleton_ms = 5'000;

@@ -4,7 +4,6 @@
 #include <coppice/actors/ask.hpp>
 #include <coppice/supervision/groups/group_members_private.hpp>
 #include <coppice/supervision/groups/placement_private.hpp>
-#include <coppice/supervision/spec.hpp>
 
 #include <cstddef>
 #include <cstdint>

@@ -46,9 +46,9 @@ const placement_member* placement::find_holder() const {
   const placement_member* best = nullptr;
   for (const placement_member& m : view_.members) {
     if (!holds(m)) continue;
-    if (!best || (m.state.generation != best->state.generation
-                      ? m.state.generation > best->state.generation
-                      : hashes_higher(id_, m, *best)))
+    if (!best ||
+        (m.state.generation != best->state.generation ? m.state.generation > best->state.generation
+                                                      : hashes_higher(id_, m, *best)))
       best = &m;
   }
   return best;
@@ -129,10 +129,11 @@ void placement::claim_if_due(tick now) {
   own.claim = kind_ == placement_kind::durable_singleton || term_ != 0 ? running : waiting;
   // After a partition, the instance of a minority gives way to the one that it could not reach.
   constexpr std::uint64_t first_generation = 1'000;
-  own.generation = term_ != 0                                     ? term_
-                   : !last_holder_                                ? first_generation
-                   : 2 * view_.reach < last_holder_->state.reach ? last_holder_->state.generation - 1
-                                                                  : last_holder_->state.generation + 1;
+  own.generation = term_ != 0      ? term_
+                   : !last_holder_ ? first_generation
+                   : 2 * view_.reach < last_holder_->state.reach
+                       ? last_holder_->state.generation - 1
+                       : last_holder_->state.generation + 1;
   follow_holder();
 }
 

@@ -80,7 +80,8 @@ candidate group::router::as_candidate(const remote_group& r) const {
       r.at.near ? locality::zone : locality::away,
       r.at.degraded || ledger_->is_shedding(place) ? condition::degraded : condition::healthy,
       ledger_->in_hand[place], r.refusals > 0 ? 1 : in_hand_ * capacity_of(r.at)};
-  if (r.backoff_until > now || (copies() == 0 && !placed_.rules().knows_hosts())) c.how = condition::out;
+  if (r.backoff_until > now || (copies() == 0 && !placed_.rules().knows_hosts()))
+    c.how = condition::out;
   // Overloaded nodes would pass their requests to each other, to wait twice. So a node with
   // replicas of its own only probes a peer that sheds.
   if (const tick shed_at = ledger_->shed_at[place]; shed_at != 0 && any_runs()) {

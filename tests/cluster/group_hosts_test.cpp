@@ -21,9 +21,12 @@ std::vector<std::byte> from_hex(const std::string& text) {
 
 }  // namespace
 
-TEST_CASE("ranks, a pool's maximum and the store are appended to what nodes tell each other") {
+TEST_CASE(
+    "ranks, a pool's maximum, the store and placements are appended to what nodes tell each "
+    "other") {
   std::vector<std::byte> bytes;
   detail::writer to{bytes};
+  const detail::placement_state placed{1, true, {9}, false, detail::singleton_claim::running, 4, 5};
   detail::encode(to, hosting{"beta",
                              {{"/a", 4, 7, false, 16, detail::group_kind::durable_keyed, 5, true}},
                              false,
@@ -31,13 +34,17 @@ TEST_CASE("ranks, a pool's maximum and the store are appended to what nodes tell
                              {"ab", 9, true, false},
                              {detail::catalog_announcement::phase::complete, {5}, {6}, true},
                              8,
-                             2});
-  CHECK(bytes == from_hex("98a46265746191"
+                             2,
+                             true,
+                             {{"/a", 3, true, placed}}});
+  CHECK(bytes == from_hex("9aa46265746191"
                           "98a22f610407c2100305c3"
                           "c2c3"
                           "94a2616209c3c2"
                           "940391059106c3"
-                          "0802"));
+                          "0802"
+                          "c39194a22f6103c3"
+                          "9801c39109c2020405c2"));
   CHECK(std::string{hosting::name} == "coppice.hosting");
   CHECK_FALSE(detail::shapes_differ("{s,[{s,i}],b,b}", detail::shape_of<hosting>()));
   CHECK_FALSE(detail::shapes_differ("{}", detail::shape_of<hosting_heard>()));

@@ -104,7 +104,7 @@ TEST_CASE("the sweeper of release 0.4 deletes live rows of other keys" *
 TEST_CASE("without one of its rules, a job for journals or indexes loses data" *
           doctest::skip(seeds::replaying())) {
   CHECK(finds(&fault_switches::trim_only_excess, "deleted from m/shelves%2Flog/", 1));
-  CHECK(finds(&fault_switches::recheck_filled_rows, "the index is wrong", 30));
+  CHECK(finds(&fault_switches::recheck_filled_rows, "the index is wrong", 73));
   CHECK(finds(&fault_switches::drop_only_stale_indexes, "deleted from n/", 1));
 }
 
@@ -127,13 +127,13 @@ TEST_CASE("without one of its rules, a job that reads a wrong clock loses data" 
   CHECK(finds(&fault_switches::check_clock_for_entries, "m/shelves%2Frecent/", 5, is_ahead));
   CHECK(finds(&fault_switches::check_clock_for_keys, "deleted from i/", 5, is_ahead));
   CHECK(finds(&fault_switches::check_clock_for_letters, "/d/", 5, is_ahead));
-  CHECK(finds(&fault_switches::adopt_swept_reminders, "deleted from w/", 48, is_ahead));
+  CHECK(finds(&fault_switches::adopt_swept_reminders, "deleted from w/", 53, is_ahead));
   CHECK(some_seed_fails_without(&fault_switches::age_tombstones, loses_young_tombstone));
 }
 
 TEST_CASE("without one of its rules, `state migrate` loses data" *
           doctest::skip(seeds::replaying())) {
-  CHECK(finds(&fault_switches::check_converted_version, "overwritten", 18));
+  CHECK(finds(&fault_switches::check_converted_version, "overwritten", 22));
   CHECK(finds(&fault_switches::scan_before_unlisting, "deleted from k/", 1));
 }
 

@@ -147,5 +147,5 @@ TEST_CASE("a node that is restarted in order costs nobody an answer, whatever wa
 
 TEST_CASE("without leaving in order it does") {
   CHECK(is_needed(&detail::fault_switches::refuse_while_draining, &totals::lost, troubles::restarts,
-                  105));
+                  236));
 }

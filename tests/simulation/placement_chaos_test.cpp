@@ -144,7 +144,8 @@ class play {
     return c_.instances[static_cast<std::size_t>(x.instance)];
   }
 
-  // ---- events that are no failure -----------------------------------------------------------------
+  // ---- events that are no failure
+// -----------------------------------------------------------------
 
   /// Up to three events overlap, each on a node of its own.
   void play_round() {
@@ -218,7 +219,8 @@ class play {
       if (!handled.contains(which)) fault("lost: a message to " + description);
   }
 
-  // ---- failures -----------------------------------------------------------------------------------
+  // ---- failures
+// -----------------------------------------------------------------------------------
 
   void fail() {
     const std::size_t node = run_.any(node_count), other = run_.any(node_count);
@@ -281,9 +283,7 @@ TEST_CASE("nodes that only hash their momentary view move state without a reason
   CHECK(some_seed_fails_without(&detail::fault_switches::place_by_kind, [](std::uint64_t seed) {
     play one{seed};
     one.without_failures();
-    return std::ranges::any_of(one.faults, [](const std::string& each) {
-      return each.ends_with("without a reason");
-    });
+    return std::ranges::any_of(
+        one.faults, [](const std::string& each) { return each.ends_with("without a reason"); });
   }));
 }
-

@@ -273,4 +273,3 @@ TEST_CASE("hosts that die together fail no durable request") {
   for (std::size_t node = 1; node <= 4; ++node) c.run.end(node, testing::crash::killed);
   CHECK(std::ranges::count_if(asked, [&c](const outcome* x) { return !c.await(*x); }) == 0);
 }
-

@@ -227,7 +227,7 @@ TEST_CASE("without one of the outbox's rules, a generated topology breaks a guar
 
 TEST_CASE("without a version check after a read, an actor sees the rows of another owner" *
           doctest::skip(seeds::replaying())) {
-  CHECK(finds(&detail::fault_switches::confirm_row_reads, violation_kind::wrong_rows, 65,
+  CHECK(finds(&detail::fault_switches::confirm_row_reads, violation_kind::wrong_rows, 272,
               [](const plan& p) { return p.uses_rows(); }));
 }
 

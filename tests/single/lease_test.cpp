@@ -150,7 +150,8 @@ TEST_CASE("a single that is given back is taken at once") {
   CHECK(takes->record.term == 2);
 }
 
-TEST_CASE("a candidate that reaches more nodes asks for the lease, and gets it once it is released") {
+TEST_CASE(
+    "a candidate that reaches more nodes asks for the lease, and gets it once it is released") {
   lease holder{"a", lasts}, candidate{"b", lasts};
   holder.reaches(1);
   holder.has_read(0, {}, 1);

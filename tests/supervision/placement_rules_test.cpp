@@ -60,6 +60,7 @@ TEST_CASE("a new group waits 3 s for a silent peer, without its own pauses") {
   CHECK(n.route("x") == route_kind::meeting);
   n.pass(500);
   CHECK(n.route("x") == route_kind::send);
+  n.rules.on_flushed(n.now);
   CHECK_FALSE(n.rules.needs_time());
 }
 

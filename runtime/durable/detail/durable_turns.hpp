@@ -449,7 +449,8 @@ struct durable_turns {
 
 template <class T, class... As>
 constinit const factory_type durable_turns::factory<T, As...>::record{
-    sizeof(factory), alignof(factory), &construct, &move, &destroy, nullptr, &return_events, &has_uncommitted_events};
+    sizeof(factory), alignof(factory), &construct,     &move,
+    &destroy,        nullptr,          &return_events, &has_uncommitted_events};
 
 }  // namespace detail
 
