@@ -122,7 +122,7 @@ class group_client final : public supervisor {
     if (!std::exchange(is_registered_, true)) register_client();
     if (refusal_) {
       refuse_unrouted(x, *cell_, *refusal_);
-    } else if (held_.empty() && can_forward()) {
+    } else if (held_.empty() && found_.router) {
       found_.router->send(x);
     } else if (held_.size() >= max_held || !budget_.fits(weight_of(*x))) {
       refuse_unrouted(
@@ -149,14 +149,13 @@ class group_client final : public supervisor {
     group_client* owner = nullptr;
   };
   static constexpr std::size_t max_held = 10'000;
-  static constexpr tick one_way_wait_ms = 10'000, silent_peer_wait_ms = 1'000, poll_ms = 100;
+  static constexpr tick one_way_wait_ms = 10'000, poll_ms = 100;
   static constexpr tick reason_margin_ms = 50;
 
   /// A singleton's id determines its node, so the router has the group's.
   std::string router_id() const { return target_.substr(target_.rfind('/') + 1); }
 
   void register_client() {
-    waits_for_peers_until_ = cell_->now() + silent_peer_wait_ms;
     const auto tell = [this, self = incarnation_ref{*cell_}](const group_finding& news) {
       self.post([this, news] { update(news); });
     };
@@ -167,7 +166,6 @@ class group_client final : public supervisor {
   void update(const group_finding& news) {
     if (cell_->state() != cell_state::running) return;
     found_ = news;
-    if (news.knows_all_peers) waits_for_peers_until_ = 0;
     refusal_.reset();
     const bool is_in_own_tree = news.router && news.router->parent() != cell_;
     if (!is_in_own_tree && news.kind != group_kind::unknown && news.kind != kind_)
@@ -217,9 +215,6 @@ class group_client final : public supervisor {
                  target_, because};
   }
 
-  /// With only some of the group's nodes, the router would send a key to the wrong one.
-  bool can_forward() const { return found_.router && cell_->now() >= waits_for_peers_until_; }
-
   std::string why_held() const {
     if (!found_.is_announced)
       return "no connected node runs a group at this path: see `coppice groups`";
@@ -230,11 +225,10 @@ class group_client final : public supervisor {
   }
 
   void serve() {
-    const bool forwards = can_forward();
     for (held& x : std::exchange(held_, {})) {
       if (refusal_) {
         refuse_unrouted(x.message, *cell_, *refusal_);
-      } else if (forwards) {
+      } else if (found_.router) {
         found_.router->send(x.message);
       } else if (x.due <= cell_->now()) {
         refuse_unrouted(x.message, *cell_, error{errc::expired, why_held(), target_});
@@ -259,7 +253,6 @@ class group_client final : public supervisor {
   group_finding found_;
   group_kind kind_ = group_kind::unknown;  ///< of the router that it has started
   std::optional<error> refusal_;
-  tick waits_for_peers_until_ = 0;
   wait_budget budget_{*cell_};
   std::deque<held> held_;
   poll poll_;

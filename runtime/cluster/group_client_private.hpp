@@ -34,7 +34,6 @@ struct group_finding {
   bool is_announced = false;  ///< by a peer
   group_kind kind = group_kind::unknown;
   cell_ptr router{};  ///< the client's own, or the group in this node's tree; it has the peers
-  bool knows_all_peers = false;
 
   bool operator==(const group_finding&) const = default;
 };

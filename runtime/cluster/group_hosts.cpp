@@ -365,20 +365,22 @@ class group_hosts::teller final
     return peers_.has_met_peers(
         g.registration, [this](const std::string& name) { return others_->is_unreachable(name); });
   }
+  bool knows_peers_groups() const {
+    return peers_.knows_all_groups(
+        [this](const std::string& name) { return others_->is_unreachable(name); });
+  }
   detail::group_finding find_group(const std::string& path, detail::cell_ptr last_router) const {
     detail::group_finding found = peers_.find_group(path);
     found.router = std::move(last_router);
-    if (const auto own = groups_.find(path); own != groups_.end()) {
+    if (const auto own = groups_.find(path); own != groups_.end())
       found.router = detail::cell_ptr{detail_ref::get(own->second.who)};
-      found.knows_all_peers = has_met_peers(own->second);
-    }
     return found;
   }
   /// Updates new channels and the clients of groups, once the groups have the current peers.
   void tell_those_who_wait() {
     if (updates_) return;
     for (auto& [path, g] : groups_)
-      if (g.is_placed() && !g.has_met_peers && has_met_peers(g)) tell(g);
+      if (g.is_placed() && !g.has_met_peers && knows_peers_groups()) tell(g);
     for (auto next = new_channels_.begin(); next != new_channels_.end();) {
       const auto each = next++;
       const auto own = groups_.find(each->first);
@@ -550,7 +552,7 @@ class group_hosts::teller final
   }
   std::shared_ptr<const detail::group_members> members_of(hosted& g, const std::string& path) {
     const detail::node_context& context = detail::context_of(*cell_);
-    g.has_met_peers = g.has_met_peers || has_met_peers(g);
+    g.has_met_peers = g.has_met_peers || knows_peers_groups();
     auto all = std::make_shared<detail::group_members>();
     all->view.has_met_peers = g.has_met_peers;
     all->view.has_earlier_release = peers_.has_peer_that_only_hashes();

@@ -120,6 +120,12 @@ bool peer_announcements::has_met_peers(std::uint64_t registration,
   });
 }
 
+bool peer_announcements::knows_all_groups(const name_test& is_unreachable) const {
+  return std::ranges::all_of(peers_, [&](const peer& p) {
+    return !p.said.node.empty() || (p.confirmed && !p.announces) || is_unreachable(p.name);
+  });
+}
+
 // ---- groups -------------------------------------------------------------------------------------
 
 std::vector<group_view::place> peer_announcements::places_of(const std::string& path) const {

@@ -84,6 +84,8 @@ class peer_announcements {
   bool is_drain_known() const;
   /// Whether each reachable peer has confirmed `registration`, and has announced its own groups.
   bool has_met_peers(std::uint64_t registration, const name_test& is_unreachable) const;
+  /// Whether each reachable peer has announced its groups, or has replied that it has none.
+  bool knows_all_groups(const name_test& is_unreachable) const;
 
   std::vector<group_view::place> places_of(const std::string& path) const;
   /// `needs_ready` is false for a plain singleton. That keeps its lease on a node that is not

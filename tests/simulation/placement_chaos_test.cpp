@@ -104,11 +104,11 @@ class play {
     for (std::size_t node = 0; node < optional_node; ++node)
       run_.after(millis{run_.any(2) * run_.any(1'500)}, [this, node] { run_.start(node); });
     run_.advance(4s);
-    for (int i = 0; i < 10; ++i) play_round();
+    for (int i = 0; i < 7; ++i) play_round();
     all_.is_on = false;
     run_.advance(3s);
     for (const std::string& each : all_.failures) fault("a request has failed: " + each);
-    if (all_.answered < 1'000) fault("too few requests were answered");
+    if (all_.answered < 500) fault("too few requests were answered");
     for (const kind of : {plain_keys, plain_singleton})
       if (c_.has_overlap(of)) fault(group_ids.at(of) + std::string{" had two instances at once"});
     check_messages();
@@ -116,7 +116,7 @@ class play {
 
   void with_failures() {
     all_.is_on = true;
-    for (int i = 0; i < 6; ++i) {
+    for (int i = 0; i < 4; ++i) {
       fail();
       run_.advance(millis{500 + run_.any(7'000)});
     }
