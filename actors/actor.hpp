@@ -339,7 +339,7 @@ dispatch_result handle(T& object, node* x, E& value, bool asked_for, cell& here)
     return T::durable_turns::template handle<T, E>(object, x, value, asked_for, here);
   } else if constexpr (takes_slot<T, E>) {
     E event = std::move(value);
-    request* waiting_one = asked_for ? here.detach_in_hand() : nullptr;
+    request* waiting_one = asked_for ? here.detach_for_slot() : nullptr;
     const slot_scope for_time_left{waiting_one};
     auto slot = detail_slot::make<E>(waiting_one);  // answers if the event's move throws
     object.on(std::move(event), std::move(slot));

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/envelope.hpp>
 #include <coppice/actors/detail/wheel.hpp>
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 
 namespace coppice::detail {
 
@@ -21,6 +23,11 @@ struct accepted_work {
   std::atomic<stage> now{stage::fresh};  ///< any thread may read it
   std::uint64_t last_message = 0;  ///< the value of `cell::handled` after the accepted messages
   tick handlers_since = 0;
+  /// Once finished: has one owner, and one more for each unanswered request in a reply slot.
+  std::weak_ptr<const void> slot_requests;
 };
+
+/// Keeps a copy of `token` until the request is answered, or returns to its sender.
+void hold_until_answered(request& x, std::shared_ptr<const void> token);
 
 }  // namespace coppice::detail

@@ -663,7 +663,6 @@ void cell::not_accepted(node* x) noexcept {
 }
 
 request* cell::detach_in_hand() noexcept {
-  if (!has_kept_request()) marks_.fetch_or(keeps_requests, std::memory_order_relaxed);
   return static_cast<request*>(std::exchange(in_hand_, nullptr));
 }
 

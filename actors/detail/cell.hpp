@@ -272,10 +272,6 @@ class cell {
   /// Its owned children and its postponed messages. Momentary figures.
   std::uint32_t owned_count() const noexcept;
   std::uint32_t postponed_count() const noexcept;
-  /// Whether a handler has ever kept a request, to answer it later.
-  bool has_kept_request() const noexcept {
-    return marks_.load(std::memory_order_relaxed) & keeps_requests;
-  }
   bool is_durable() const noexcept { return type_->screens_itself != nullptr; }
   /// For an error, what kind of actor this is if it cannot spawn, delegate or postpone. Else null.
   const char* restricted_kind() const noexcept {
@@ -355,6 +351,8 @@ class cell {
   void note_continuation() noexcept { continues_asks_ = continues_asks_ || turn_; }
   void await_room(cell* to, waiting& w, std::int64_t ms);
   request* detach_in_hand() noexcept;
+  /// The same for a reply slot. A keyed actor counts the request until it is answered.
+  request* detach_for_slot() noexcept;
   /// For a dispatch that unwraps its envelope, and then owns both.
   void replace_in_hand(node* x) noexcept { in_hand_ = x; }
   /// The event of a timer that has fired. Null: it was cancelled.
@@ -631,7 +629,6 @@ class cell {
   std::atomic<bool> has_diagnostics_{false};
   static constexpr std::uint8_t has_ownership = 1, has_postponed = 2, leaves = 4,
                                 hears_of_constructions = 8;
-  static constexpr std::uint8_t keeps_requests = 16;
   std::atomic<std::uint8_t> marks_{0};  ///< these, which are never cleared
   const bool is_owned_;
   std::atomic<std::uint8_t> caf_marks_{0};  ///< CAF has had a handle; the address has ended

@@ -2,7 +2,60 @@
 #include <coppice/actors/detail/accepted_work_private.hpp>
 #include <coppice/actors/detail/cell_private.hpp>
 
+#include <utility>
+
 namespace coppice::detail {
+
+namespace {
+
+/// Takes the asker's place, and deletes itself when the request leaves.
+class token_holder final : public answer_sink {
+ public:
+  token_holder(request& x, std::shared_ptr<const void> token) noexcept
+      : token_(std::move(token)), inner_(x.sink()), asker_(x.redirect(this)) {}
+  static void* operator new(std::size_t n) { return allocate(n); }
+  static void operator delete(void* p, std::size_t n) noexcept { deallocate(p, n); }
+
+  void answered(request* x) noexcept override {
+    x->restore(asker_);
+    delete this;
+    answer(x);
+  }
+  bool takes_back(request* x, errc code, const cause_ptr& because) noexcept override {
+    if (!inner_) return false;
+    x->restore(asker_);
+    if (!inner_->takes_back(x, code, because)) {
+      x->redirect(this);
+      return false;
+    }
+    delete this;
+    return true;
+  }
+  bool sends_again(const request& lost) const noexcept override {
+    return inner_ && inner_->sends_again(lost);
+  }
+  const call_mark* mark() const noexcept override { return inner_ ? inner_->mark() : nullptr; }
+
+ private:
+  const std::shared_ptr<const void> token_;
+  answer_sink* const inner_;
+  const std::uintptr_t asker_;
+};
+
+}  // namespace
+
+void hold_until_answered(request& x, std::shared_ptr<const void> token) {
+  new token_holder{x, std::move(token)};
+}
+
+request* cell::detach_for_slot() noexcept {
+  request* const x = detach_in_hand();
+  if (!parent_ || !parent_->type().keyed || !try_add_asker_to_chain(*x)) return x;
+  std::shared_ptr<const void>& token = more().slot_requests;
+  if (!token) token = std::make_shared<char>();
+  hold_until_answered(*x, token);
+  return x;
+}
 
 bool cell::has_unfinished_events() noexcept {
   if (state() == cell_state::ended) return false;
@@ -17,6 +70,7 @@ void cell::follow(accepted_work& work) noexcept {
     for (waiting* w = waiting_; w; w = w->next) visit(*w);
     if (extras_) extras_->waits.for_each(visit);
   };
+  if (work.now == finished) return;
   if (work.now == fresh) {
     work.last_message = handled() + depth();
     work.handlers_since = now();
@@ -45,7 +99,9 @@ void cell::follow(accepted_work& work) noexcept {
   }
   bool is_waiting = false;
   for_each_wait([&is_waiting](const waiting& w) { is_waiting = is_waiting || w.is_accepted; });
-  if (!is_waiting) work.now = finished;
+  if (is_waiting) return;
+  if (extras_) work.slot_requests = extras_->slot_requests;
+  work.now = finished;
 }
 
 }  // namespace coppice::detail

@@ -355,12 +355,17 @@ namespace {
 
 }  // namespace
 
-bool add_asker_to_chain(request* x, const cell& forwarder) {
-  if (!x->held || !x->asker()) return true;
-  chain_link* const chain = chain_behind(*x);
-  if (chain) chain_link::release(std::exchange(x->chain, chain));
-  else refuse_long_chain(x, forwarder);
+bool try_add_asker_to_chain(request& x) {
+  if (!x.held || !x.asker()) return true;
+  chain_link* const chain = chain_behind(x);
+  if (chain) chain_link::release(std::exchange(x.chain, chain));
   return chain != nullptr;
+}
+
+bool add_asker_to_chain(request* x, const cell& forwarder) {
+  if (try_add_asker_to_chain(*x)) return true;
+  refuse_long_chain(x, forwarder);
+  return false;
 }
 
 bool waits_for(const cell& who, const request& r) noexcept {

@@ -34,6 +34,9 @@ constexpr auto period = 1s;
 /// How long a starting node waits for a silent peer before it uses its store.
 constexpr auto proposal_timeout = 3s;
 
+/// The encoded size of a hash in `placement_state::kept`.
+constexpr std::size_t max_hash_bytes = 5;
+
 struct poll_due {};
 struct updates_due {};
 struct announcement_due {};
@@ -101,6 +104,7 @@ struct group_hosts::others {
 
   std::vector<node> nodes;  ///< in the config's order
   std::string self;
+  std::size_t message_bytes = 0;
   std::atomic<bool> leaving{false}, left{false}, starved{false};
   std::atomic<bool> runs_any{false};  ///< replicas of a group
   std::mutex guard;
@@ -148,6 +152,11 @@ class group_hosts::teller final
   void on(detail::group_placed&& g) {
     const auto found = groups_.find(group_path(g.who.path()));
     if (found == groups_.end() || found->second.who != g.who) return;
+    // An announcement must fit into one message, whatever the other groups list.
+    if (g.state.kept.size() > others_->message_bytes / (2 * max_hash_bytes * groups_.size())) {
+      g.state.kept = {};
+      g.state.keeps_many = true;
+    }
     found->second.placed = std::move(g.state);
     if (std::exchange(is_announcement_due_, true)) return;
     // A change of the members makes every node announce, so a large cluster gathers more changes.
@@ -669,6 +678,7 @@ group_hosts::group_hosts(system& home, const cluster_options& options, wire::exc
   const auto own = std::find_if(options.nodes.begin(), options.nodes.end(),
                                 [&](const auto& e) { return e.name == options.node; });
   others_->self = options.node;
+  others_->message_bytes = options.limits.message_bytes;
   others_->actors = &actors;
   others_->ready = options.ready;
   others_->store = options.store;

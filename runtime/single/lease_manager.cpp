@@ -161,12 +161,17 @@ void lease_manager::apply_lease_state(single& s) {
       lease_news::tell_group_of(*s.wanted.actor, lease_news::wanted_elsewhere);
     }
     const bool is_lost = s.held->has_refused || s.held->use == held_lease::usage::revoked;
-    if ((is_lost || now_() >= until - lasts_ / last_part) && !std::exchange(s.ends, true))
+    if ((is_lost || now_() >= until - lasts_ / last_part) && !std::exchange(s.ends, true)) {
+      log(*this, log_level::warning,
+          "the singleton is stopped, because its lease was not renewed in time; this node was "
+          "paused, or cannot reach the store",
+          {{"lease", s.wanted.path}});
       s.wanted.actor->kill(exit_reason{
           exit_reason::kind::renewed,
           make_cause("the singleton's lease of " + std::to_string(lasts_) +
                          " ms was not renewed in the store in time; another node may take over",
                      s.wanted.path)});
+    }
   } else if (s.slot && now_() < until - lasts_ / last_part) {
     s.held = lease_ptr{new held_lease{s.wanted.path, s.state.term(), now_,
                                       context_of(*cell_).rules.end_with_lease, until}};

@@ -16,7 +16,7 @@ constexpr tick last_handler_ms = 2'000;
 
 }  // namespace
 
-bool keyed_group::departures::advance(bool may_stop) {
+bool keyed_group::departures::advance(bool may_stop, bool keeps_successors) {
   bool has_new_actor = false;
   for (auto next = all_.begin(); next != all_.end();) {
     const auto each = next++;
@@ -28,6 +28,8 @@ bool keyed_group::departures::advance(bool may_stop) {
         group_.forget(e);
       } else if (e.leaving) {
         d.is_stopped = true;
+      } else if (d.is_stopped && keeps_successors) {
+        d = {group_.cell_->now()};
       } else if (d.is_stopped) {
         is_replaced = has_new_actor = true;
       } else if (may_stop && d.from <= group_.cell_->now() &&
@@ -76,14 +78,17 @@ bool keyed_group::departures::has_finished_mailbox(const entry& e, departure& d)
 
 bool keyed_group::departures::has_finished_work(const entry& e, departure& d) const {
   cell& actor = *e.actor;
-  const bool is_idle = group_.is_idle(e);
-  if (is_idle && actor.postponed_count() == 0) return true;
+  const bool has_nothing_to_do = group_.is_idle(e) && actor.postponed_count() == 0;
+  if (has_nothing_to_do && !actor.has_timers()) return true;
   if (!is_finished(actor, d, [&actor](accepted_work& work) { actor.follow(work); })) return false;
   const tick now = actor.now();
-  if (d.stop_by == 0) d.stop_by = now + actor.shutdown_ms();
   // A request in a reply slot may be answered by any later work.
-  const bool may_owe_reply = !is_idle && actor.has_kept_request() && now < e.replies_due;
-  if (now < d.stop_by || may_owe_reply || has_delegated_work(actor)) return false;
+  const bool owes_reply = now < e.replies_due && (d.work->slot_requests.use_count() > 1 ||
+                                                  d.late_requests.use_count() > 1);
+  if (has_nothing_to_do && !owes_reply) return true;
+  if (d.stop_by == 0) d.stop_by = now + actor.shutdown_ms();
+  if (now < d.stop_by || (owes_reply && !group_.is_idle(e)) || has_delegated_work(actor))
+    return false;
   incarnation_ref{actor}.post([&actor] {
     if (actor.has_turns()) actor.stop(exit_reason::shutdown(), actor.now() + last_handler_ms, true);
   });
@@ -97,19 +102,20 @@ std::vector<std::string_view> keyed_group::departures::keys() const {
   return all;
 }
 
-bool keyed_group::departures::is_departing(const cell* actor) const {
-  if (!actor) return false;
-  const cell& top = topmost_owner(*actor);
-  if (top.parent() != group_.cell_ || top.index() >= group_.by_index_.size()) return false;
-  const entry* const e = group_.by_index_[top.index()];
-  return e && e->actor.get() == &top && all_.contains(*e->key);
+bool keyed_group::departures::accepts_late_request(const std::string& key) const {
+  const departure& d = all_.at(key);
+  const auto found = group_.all_.find(key);
+  if (found == group_.all_.end() || found->second.leaving) return false;
+  if (d.stop_by != 0 && group_.cell_->now() >= d.stop_by) return false;
+  const entry& e = found->second;
+  return e.actor->type().is_interleaved ||
+         (d.work ? d.work->now >= accepted_work::stage::continuations : group_.is_idle(e));
 }
 
-bool keyed_group::departures::is_awaited(const request& x) const {
-  bool is_found = is_departing(x.asker());
-  for (const chain_link* l = x.chain; l && !is_found; l = l->next)
-    is_found = is_departing(l->who.get());
-  return is_found;
+void keyed_group::departures::add_late_request(const std::string& key, request& x) {
+  std::shared_ptr<const void>& token = all_.at(key).late_requests;
+  if (!token) token = std::make_shared<char>();
+  hold_until_answered(x, token);
 }
 
 }  // namespace coppice::detail

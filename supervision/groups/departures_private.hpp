@@ -26,22 +26,25 @@ class keyed_group::departures {
   void cancel_if(Predicate stays) {
     std::erase_if(all_, [&stays](const auto& each) { return stays(each.first); });
   }
-  /// Forgets the actors that have ended. If `may_stop`, stops those that have finished. Returns
-  /// true if a late message has started a new actor for one of the keys.
-  bool advance(bool may_stop);
+  /// Forgets the actors that have ended. If `may_stop`, stops those that have finished. A late
+  /// message may have started a new actor for a key. With `keeps_successors`, that one departs too.
+  /// Otherwise it is forgotten, and the result is true.
+  bool advance(bool may_stop, bool keeps_successors);
 
   bool empty() const noexcept { return all_.empty(); }
   std::size_t size() const noexcept { return all_.size(); }
   bool contains(const std::string& key) const { return all_.contains(key); }
   std::vector<std::string_view> keys() const;
-  /// Whether one of these actors, or a child of one, has made the request or awaits its outcome.
-  bool is_awaited(const request& x) const;
+  /// An actor that only waits for others still takes requests, because they may call it back.
+  bool accepts_late_request(const std::string& key) const;
+  void add_late_request(const std::string& key, request& x);
 
  private:
   struct departure {
     tick from;
     tick stop_by = 0;  ///< zero: it has accepted work
     std::shared_ptr<accepted_work> work{};
+    std::shared_ptr<const void> late_requests{};  ///< see `hold_until_answered`
     bool is_stopped = false;
   };
 
@@ -49,7 +52,6 @@ class keyed_group::departures {
   bool is_finished(cell& actor, departure& d, F advance_work) const;
   bool has_finished_mailbox(const entry& e, departure& d) const;
   bool has_finished_work(const entry& e, departure& d) const;
-  bool is_departing(const cell* actor) const;
 
   keyed_group& group_;
   std::map<std::string, departure> all_;

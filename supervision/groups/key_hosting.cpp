@@ -18,10 +18,13 @@ namespace {
 constexpr tick passivation_delay = 1'000;
 /// A second instance of a singleton stays for this long after another node has last used it.
 constexpr tick spare_singleton_ms = 5'000;
+/// How long a drained node's plain keys wait for its singletons to end.
+constexpr tick singleton_head_start_ms = 2'000;
 /// How often the group checks that its always-on actors are running on the right node.
 constexpr tick placement_check_interval = 10'000;
 /// How often departing actors are checked, unless there are thousands.
 constexpr tick departure_poll_interval = 10;
+constexpr std::size_t many_departures = 1'000;
 
 const std::string singleton_key = "0";
 
@@ -34,7 +37,7 @@ const node_type lease_news::type_record{&discard, nullptr, node_kind::control};
 void keyed_group::router::accept(std::string&& key, node* x) {
   const bool is_request = x->type->kind == node_kind::request;
   if (accepts(key, *x)) {
-    note_forwarded(key, is_request);
+    note_forwarded(key, *x);
     group_.serve(std::move(key), x);
   } else if (is_request) {
     refuse(static_cast<request*>(x), errc::moved,
@@ -49,29 +52,38 @@ bool keyed_group::router::accepts(const std::string& key, const node& x) {
   const bool is_drained = leaving_ && context_.rules.refuse_while_draining;
   // A partition that runs beside its owner would lose most conflicts, and then the message.
   if (!is_request && group_.limits_.always > 0 && !group_.limits_.alone)
-    return !rules().knows_hosts() || !rules().is_foreign(key, now());
+    return rules().knows_hosts() && !rules().is_foreign(key, now());
   if (!rules().hands_over()) return !is_request || !is_drained;
   if (group_.limits_.alone) {
     const singleton_claim claim = rules().state().claim;
     if (claim == singleton_claim::releasing) return !rules().may_release();
     return !is_drained && (durable_ || claim == singleton_claim::running);
   }
-  if (!is_request) return true;
-  if (is_drained && !rules().has_successor()) return false;
-  if (!rules().may_release() || (!is_drained && !rules().is_agreed())) return true;
   const auto local = group_.all_.find(key);
-  return (local != group_.all_.end() && !local->second.leaving) || !rules().is_foreign(key, now());
+  const bool has_actor = local != group_.all_.end() && !local->second.leaving;
+  if (is_drained && !rules().has_successor()) {
+    const placement::destination to = rules().route(key, now());
+    return has_actor ||
+           (to.what == placement::destination::kind::send && to.node == placement::here);
+  }
+  // The sender may route by an earlier view, or may be unable to reach the owner.
+  if (!rules().may_release() || (!is_drained && !rules().is_agreed())) return true;
+  if (departures_.contains(key))
+    return is_request ? departures_.accepts_late_request(key) : has_actor;
+  return has_actor || !rules().is_foreign(key, now());
 }
 
 /// Makes sure that an actor ends which a node with another view has used here.
-void keyed_group::router::note_forwarded(const std::string& key, bool is_request) {
+void keyed_group::router::note_forwarded(const std::string& key, node& x) {
   const bool is_handed_over = rules().hands_over() && !group_.limits_.alone;
   if (group_.limits_.alone) {
     if (rules().state().claim != singleton_claim::none) return;
     departures_.put_off(key, now() + (leaving_ ? 0 : spare_singleton_ms));
     schedule_scan(0);
   } else if (departures_.contains(key)) {
-    if (group_.limits_.always == 0 && !(is_handed_over && is_request))
+    if (is_handed_over && x.type->kind == node_kind::request)
+      departures_.add_late_request(key, static_cast<request&>(x));
+    else if (group_.limits_.always == 0)
       departures_.put_off(key, now() + (leaving_ || is_handed_over ? 0 : passivation_delay));
   } else if (leaving_) {
     schedule_scan(departure_poll_interval);
@@ -87,7 +99,7 @@ void keyed_group::router::update_nodes(group_peers&& elsewhere) {
   hold_ = elsewhere.hold;
   drained_ = elsewhere.drained;
   told_empty_ = false;
-  leaving_ = elsewhere.leaving;
+  if (!std::exchange(leaving_, elsewhere.leaving)) drained_at_ = now();
   wrong_store_ = durable_ && elsewhere.wrong_store;
   placed_.update(std::move(elsewhere.members));
   departures_.cancel_if([this](const std::string& key) { return !rules().is_foreign(key, now()); });
@@ -120,23 +132,17 @@ void keyed_group::router::review() {
   if (is_scan_due) scan_at_ = 0;
   review_at_ = 0;
   if (group_.cell_->state() != cell_state::running) return;
-  const bool is_handed_over = rules().hands_over() && !group_.limits_.alone;
-  const bool has_agreed =
-      !std::exchange(was_agreed_, is_handed_over && rules().is_agreed()) && was_agreed_;
   if (group_.limits_.alone) {
     review_singleton();
-  } else if (!is_handed_over) {
+  } else if (rules().hands_over()) {
+    review_plain_keys(is_scan_due);
+  } else {
+    was_agreed_ = false;
     if (is_scan_due) list_departures();
-  } else if (rules().may_release()) {
-    // While the nodes disagree, a node that cannot reach the owner keeps the actors that it uses.
-    const bool is_new_view = std::exchange(scanned_view_, rules().view()) != rules().view();
-    if (is_new_view || has_agreed || (is_scan_due && (was_agreed_ || leaving_))) list_departures();
+    if (departures_.advance(true, false))
+      schedule_scan(leaving_ ? departure_poll_interval : passivation_delay);
+    if (!durable_) rules().on_kept_keys({}, now());
   }
-  if (!group_.limits_.alone && departures_.advance(rules().may_release()))
-    schedule_scan(leaving_ ? departure_poll_interval : passivation_delay);
-  if (!durable_ && !group_.limits_.alone && rules().state().is_sealed)
-    rules().on_kept_keys(is_handed_over ? departures_.keys() : std::vector<std::string_view>{},
-                         now());
   if (group_.limits_.always > 0) {
     group_.at_home_.clear();
     for (std::uint32_t i = 0; i < group_.limits_.always; ++i)
@@ -152,12 +158,40 @@ void keyed_group::router::review() {
   placed_.publish();
 }
 
+void keyed_group::router::review_plain_keys(bool is_scan_due) {
+  const bool has_agreed = !std::exchange(was_agreed_, rules().is_agreed()) && was_agreed_;
+  // While the nodes disagree, a node that cannot reach the owner keeps the actors that it uses.
+  const bool is_strict = was_agreed_ || leaving_;
+  if (rules().may_release()) {
+    const bool is_new_view = std::exchange(scanned_view_, rules().view()) != rules().view();
+    if (is_new_view || has_agreed || (is_scan_due && is_strict)) list_departures();
+  }
+  // If a key and a singleton called each other in `stopping`, neither would have a successor.
+  const bool is_singleton_first =
+      context_.departing_singletons > 0 && now() - drained_at_ < singleton_head_start_ms;
+  if (departures_.advance(rules().may_release() && !is_singleton_first,
+                          is_strict || !rules().may_release()))
+    schedule_scan(passivation_delay);
+  if (!rules().may_release()) return;
+  std::vector<std::string_view> kept = departures_.keys();
+  if (rules().is_last_resort())
+    for (const auto& [key, e] : group_.all_) kept.emplace_back(key);
+  rules().on_kept_keys(kept, now());
+}
+
+void keyed_group::router::count_departing_singleton(bool is_departing) {
+  if (std::exchange(is_singleton_departing_, is_departing) == is_departing) return;
+  if (is_departing) ++context_.departing_singletons;
+  else --context_.departing_singletons;
+}
+
 void keyed_group::router::review_singleton() {
   if (!rules().is_foreign(singleton_key, now()))
     departures_.cancel_if([](const std::string&) { return true; });
   else if (group_.all_.contains(singleton_key)) departures_.add(singleton_key, now());
   placed_.publish();  // its flush may allow the release
-  if (departures_.advance(rules().may_release())) schedule_scan(departure_poll_interval);
+  if (departures_.advance(rules().may_release(), false)) schedule_scan(departure_poll_interval);
+  count_departing_singleton(leaving_ && !departures_.empty());
   const auto found = group_.all_.find(singleton_key);
   if (found != group_.all_.end()) {
     if (found->second.leaving) rules().on_release_required(now());
@@ -176,7 +210,7 @@ bool keyed_group::router::lets_depart(const std::string& key) {
 }
 
 void keyed_group::router::review_soon() {
-  if (departures_.size() >= placement::max_kept_keys || (!leaving_ && departures_.empty())) return;
+  if (departures_.size() >= many_departures || (!leaving_ && departures_.empty())) return;
   review_at_ = now();
   set_alarm();
 }

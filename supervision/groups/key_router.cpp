@@ -9,7 +9,7 @@
 #include <coppice/actors/system.hpp>
 
 #include <algorithm>
-#include <unordered_set>
+#include <unordered_map>
 #include <utility>
 
 namespace coppice::detail {
@@ -22,8 +22,8 @@ using route_kind = placement::destination::kind;
 constexpr std::size_t most_waiting = 60'000;
 /// The backoff between retry rounds. Its maximum is also how long an unreachable node is avoided.
 constexpr backoff routing_backoff{std::chrono::milliseconds{1}, std::chrono::milliseconds{100}, 1};
-/// How long a departing actor's request waits for the successor of another one.
-constexpr tick departing_caller_wait_ms = 200;
+/// How long a request waits for a moving key's successor, before it is offered to the old actor.
+constexpr tick successor_wait_ms = 300;
 
 constexpr const char* held_back_refusal =
     "the node is held back, because its build cannot read the stored data, and no other node "
@@ -45,7 +45,6 @@ keyed_group::router::router(keyed_group& of, bool runs_here, bool durable)
       registry_(spawned(of.cell_->home(), "coppice.groups")),
       ledger_(std::make_shared<group_ledger>(of.cell_, 1)),
       pending_(std::make_shared<pending_asks_by_key>()),
-      overtaking_(std::make_shared<pending_asks_by_key>()),
       placed_(*of.cell_, *this, kind_of(of.limits_, durable), runs_here, child_spec{}.shutdown),
       random_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)) {
   // Keeps requests ordered even if they return to a group that has restarted meanwhile.
@@ -61,6 +60,7 @@ keyed_group::router::router(keyed_group& of, bool runs_here, bool durable)
 
 keyed_group::router::~router() {
   alarm_.forget();
+  count_departing_singleton(false);
   if (group_.has_shards_) context_.stalls.update(group_.cell_->id(), {});
   for (auto& [order, x] : waiting_) {
     if (!x.event) {
@@ -68,8 +68,9 @@ keyed_group::router::~router() {
               make_cause("the group ended while the request was waiting", group_.path()));
       continue;
     }
-    // The local actors have ended, so the message need not wait for them any longer.
-    const auto to = rules().owner_of(x.call->key(), now());
+    // The local actors have ended. Another node's old actor takes the message as accepted work.
+    auto to = rules().keeper_of(x.call->key());
+    if (!to) to = rules().owner_of(x.call->key(), now());
     if (to && *to != placement::here) forward_event(x.call->key(), x.event, *to);
     else discard(x.event, dead_letter_reason::stopped, *group_.cell_);
   }
@@ -81,8 +82,10 @@ void keyed_group::router::refuse(request* x, errc code, std::string why) const {
 
 bool keyed_group::router::has_messages_to_finish() const {
   if ((leaving_ || !runs_here_) && group_.cell_->depth() > 0) return true;
-  return held_events_ > 0 && departures_.empty() &&
-         (rules().has_successor() || !rules().knows_hosts());
+  if (!departures_.empty() || (!rules().has_successor() && rules().knows_hosts())) return false;
+  return std::ranges::any_of(waiting_, [this](const auto& each) {
+    return each.second.event && !rules().keeper_of(each.second.call->key());
+  });
 }
 
 // ---- incoming events ----------------------------------------------------------------------------
@@ -176,27 +179,30 @@ bool keyed_group::router::forward(routed_request& x, std::uint32_t to) {
   x.call->goes_to(to, !is_new ? 0 : durable_ ? ++last : x.call->order());
   begin_forwarding(x, ledger_, to, durable_);
   request* const what = x.what;
-  if (to != placement::here) placed_.use(to)->ask(what);
-  else group_.serve(std::string{x.call->key()}, what);
+  if (to != placement::here) {
+    placed_.use(to)->ask(what);
+    return true;
+  }
+  if (!durable_ && departures_.contains(x.call->key()))
+    departures_.add_late_request(x.call->key(), *what);
+  group_.serve(std::string{x.call->key()}, what);
   return true;
 }
 
-/// Two departing actors that call each other would each wait for the other's successor. Such a
-/// request therefore overtakes the key's waiting messages, and goes to the old actor.
-bool keyed_group::router::send_to_old_actor(waiting_message& x) {
+/// A departing actor may wait for a reply that depends on a request to its own key. That request
+/// must not wait for the successor. The old actor's node refuses it while a handler is running.
+bool keyed_group::router::send_to_old_actor(waiting_message& x, bool overtakes_events) {
+  const tick patience = overtakes_events
+                            ? std::min((x.what->until - x.since) / 2, placement::patience_ms)
+                            : successor_wait_ms;
   const std::string& key = x.call->key();
-  if (departures_.empty() || group_.limits_.alone || x.call->has_number() ||
-      now() - x.since < departing_caller_wait_ms || !departures_.is_awaited(*x.what) ||
+  if (now() - x.since < patience || group_.limits_.alone ||
       rules().route(key, now()).what != route_kind::moving)
     return false;
-  const auto local = group_.all_.find(key);
-  const bool is_local = local != group_.all_.end() && !local->second.leaving;
-  const auto to = is_local ? placement::here : rules().keeper_of(key);
-  if (!to) return false;
-  routed_request ahead{x.what};
-  ahead.call =
-      std::make_shared<pending_ask>(overtaking_, key, ++order_, context_.node, x.what->mark());
-  return forward(ahead, *to);
+  if (departures_.contains(key))
+    return departures_.accepts_late_request(key) && forward(x, placement::here);
+  const auto keeper = rules().keeper_of(key);
+  return keeper && forward(x, *keeper);
 }
 
 void keyed_group::router::came_back(routed_request&& x, std::size_t from_place) {
@@ -231,13 +237,15 @@ void keyed_group::router::wait(routed_request&& x) {
   set_alarm();
 }
 
-/// These two return false if the message keeps waiting. `is_blocked`: so does an earlier one for
-/// its key.
-bool keyed_group::router::serve_request(waiting_message& x, bool is_blocked) {
+/// These two return false if the message keeps waiting.
+bool keyed_group::router::serve_request(waiting_message& x, blocker earlier) {
   const bool is_refused = is_refusing() && !x.call->is_uncertain();
   if (!is_refused && x.what->until - 1 > now()) {
     const tick until = x.what->until;
-    if ((is_blocked || !send(x)) && !send_to_old_actor(x)) {
+    const bool is_sent =
+        (earlier == blocker::none && send(x)) ||
+        (earlier != blocker::request && send_to_old_actor(x, earlier == blocker::events));
+    if (!is_sent) {
       if (!next_deadline_ || until < next_deadline_) next_deadline_ = until;
       return false;
     }
@@ -276,16 +284,17 @@ void keyed_group::router::serve() {
   awaits_reply_ = false;
   bool any = false;
   next_deadline_ = 0;
-  std::unordered_set<const std::string*> blocked;  // keys with an earlier message still waiting
+  std::unordered_map<const std::string*, blocker> blocked;
   for (auto at = waiting_.begin(); at != waiting_.end();) {
     waiting_message& x = at->second;
     const std::string* const key = &x.call->key();
-    const bool is_blocked = blocked.contains(key);
-    if (x.event ? serve_event(x, is_blocked) : serve_request(x, is_blocked)) {
+    const auto found = blocked.find(key);
+    const blocker earlier = found == blocked.end() ? blocker::none : found->second;
+    if (x.event ? serve_event(x, earlier != blocker::none) : serve_request(x, earlier)) {
       any = true;
       at = waiting_.erase(at);
     } else {
-      blocked.insert(key);
+      blocked[key] = std::max(earlier, x.event ? blocker::events : blocker::request);
       ++at;
     }
   }

@@ -51,6 +51,8 @@ class keyed_group::router final : placement_shell::owner {
     tick since = 0;
     wait_budget::share weight{};
   };
+  /// What waits ahead of a message for its key.
+  enum class blocker : std::uint8_t { none, events, request };
   struct alarm : waiting {
     router* owner = nullptr;
   };
@@ -65,9 +67,9 @@ class keyed_group::router final : placement_shell::owner {
   bool send(routed_request& x);
   bool forward(routed_request& x, std::uint32_t to);
   void forward_event(const std::string& key, node* x, std::uint32_t to);
-  bool send_to_old_actor(waiting_message& x);
+  bool send_to_old_actor(waiting_message& x, bool overtakes_events);
   void wait(routed_request&& x);
-  bool serve_request(waiting_message& x, bool is_blocked);
+  bool serve_request(waiting_message& x, blocker earlier);
   bool serve_event(waiting_message& x, bool is_blocked);
   void refuse(request* x, errc code, std::string why) const;
   void set_alarm();
@@ -79,9 +81,11 @@ class keyed_group::router final : placement_shell::owner {
   void on_placement() override;
   void accept(std::string&& key, node* x);
   bool accepts(const std::string& key, const node& x);
-  void note_forwarded(const std::string& key, bool is_request);
+  void note_forwarded(const std::string& key, node& x);
   void review();
   void review_singleton();
+  void review_plain_keys(bool is_scan_due);
+  void count_departing_singleton(bool is_departing);
   void list_departures();
   void schedule_scan(tick delay);
   void publish_stalls();
@@ -93,13 +97,13 @@ class keyed_group::router final : placement_shell::owner {
   const cell_ptr registry_;  ///< `/coppice.groups`; null: the node has no peers
   const std::shared_ptr<group_ledger> ledger_;  ///< its places are the members' numbers
   const std::shared_ptr<pending_asks_by_key> pending_;
-  const std::shared_ptr<pending_asks_by_key> overtaking_;  ///< see `send_to_old_actor`
   placement_shell placed_;
   departures departures_{group_};
   std::uint32_t drained_ = 0;  ///< the number of other, drained nodes that run the group
   bool leaving_ = false, wrong_store_ = false;  ///< this node
   group_hold hold_ = group_hold::none;
-  bool told_empty_ = false;
+  tick drained_at_ = 0;
+  bool told_empty_ = false, is_singleton_departing_ = false;
   std::uint64_t order_ = 0;  ///< of the last message that was held or tracked
   std::map<std::uint64_t, waiting_message> waiting_;  ///< by order
   std::size_t held_events_ = 0;  ///< the one-way messages among them

@@ -12,6 +12,8 @@ namespace {
 
 /// A suspect member will soon answer or become unreachable, so patience lasts longer meanwhile.
 constexpr tick patience_factor_for_suspects = 4;
+/// Members that are known to be divided only wait for the messages and announcements in flight.
+constexpr tick divided_patience_ms = 200;
 
 /// One host between two drains, or during one.
 std::uint64_t identity_of(const placement_member& m) {
@@ -82,22 +84,27 @@ void placement::pass_time(tick now) {
   age_ += passed;
   if (!knows_hosts_) return;
   const bool has_suspect = std::ranges::any_of(view_.members, &placement_member::is_suspect);
-  stalled_for_ += has_suspect ? passed / patience_factor_for_suspects : passed;
+  const tick counted = has_suspect ? passed / patience_factor_for_suspects : passed;
+  stalled_for_ += counted;
+  disagreed_for_ = is_agreed() ? 0 : disagreed_for_ + counted;
   vacant_for_ += state().lacks_holder ? passed : 0;
   unserved_for_ += is_any_unserved_ ? passed : 0;
 }
 
 bool placement::needs_time() const noexcept {
-  const bool is_waiting = sealed_ < view_.members.size() && stalled_for_ < patience_ms;
+  const bool is_waiting = sealed_ < view_.members.size() && !acts_alone_;
   const bool is_unserved = is_any_unserved_ && unserved_for_ < 2 * patience_ms;
-  return !knows_hosts_ || (is_waiting && !view_.has_earlier_release) || is_unserved;
+  return !knows_hosts_ || is_waiting || is_unserved;
 }
 
 // ---- decisions ----------------------------------------------------------------------------------
 
 void placement::decide(tick now) {
   // One more poll lets a peer answer that has paused for exactly that long.
-  knows_hosts_ = knows_hosts_ || view_.has_met_peers || age_ > meeting_ms + poll_ms;
+  const bool is_choice_safe =
+      kind_ == placement_kind::replicas || kind_ == placement_kind::durable_keys;
+  knows_hosts_ = knows_hosts_ || view_.has_met_peers ||
+                 (is_choice_safe ? age_ >= short_meeting_ms : age_ > meeting_ms + poll_ms);
   list_candidates();
   if (is_singleton()) release_if_due(now);
   follow_agreement();
@@ -149,22 +156,28 @@ void placement::follow_agreement() {
   };
   const std::size_t progress = agreeing_ + sealed_;
   agreeing_ = count(false);
-  const bool acts_alone = stalled_for_ >= patience_ms || view_.has_earlier_release;
-  if (knows_hosts_ && (is_agreed() || acts_alone)) {
+  // Changes of the members begin a new view, but must not extend the wait for ever.
+  if (is_agreed() || view_.has_earlier_release) own.is_divided = false;
+  else if (stalled_for_ >= patience_ms || disagreed_for_ >= 2 * patience_ms) own.is_divided = true;
+  const bool is_divided = std::ranges::any_of(
+      view_.members, [](const placement_member& m) { return m.state.is_divided; });
+  acts_alone_ =
+      view_.has_earlier_release || stalled_for_ >= (is_divided ? divided_patience_ms : patience_ms);
+  if (knows_hosts_ && (is_agreed() || acts_alone_)) {
     own.view = digest_;
     // Any key may be kept, until `on_kept_keys` tells which.
     if (!std::exchange(own.is_sealed, true)) own.keeps_many = kind_ == placement_kind::plain_keys;
   }
   sealed_ = count(true);
-  if (agreeing_ + sealed_ > progress && !acts_alone) stalled_for_ = 0;
+  if (agreeing_ + sealed_ > progress && !acts_alone_) stalled_for_ = 0;
+  if (view_.has_earlier_release) stalled_for_ = disagreed_for_ = 0;
 }
 
 /// Keys move only to a host that has joined, or away from one that is drained.
 void placement::follow_hand_over() {
   const bool is_done =
       knows_hosts_ && std::ranges::all_of(view_.members, [this](const placement_member& m) {
-        const bool is_sealed = m.state.view == digest_ && m.state.is_sealed;
-        return !m.has_role || (is_sealed && m.state.kept.empty() && !m.state.keeps_many);
+        return !m.has_role || (is_sealed(m) && m.state.kept.empty() && !m.state.keeps_many);
       });
   std::set<std::uint64_t> settled;
   unsettled_.clear();
@@ -196,7 +209,7 @@ std::optional<std::uint32_t> placement::owner_of(std::string_view key, tick now)
 }
 
 bool placement::is_moving(std::string_view key, std::uint32_t owner) const {
-  if (unsettled_.empty() || (owner == here && self().is_drained)) return false;
+  if (unsettled_.empty()) return false;
   const auto index = std::ranges::find(candidate_nodes_, owner) - candidate_nodes_.begin();
   // The key is affected if an unsettled member is its owner, or would be but for its drain.
   const std::array rivals{unsettled_[node_for(key, unsettled_)],
@@ -204,8 +217,7 @@ bool placement::is_moving(std::string_view key, std::uint32_t owner) const {
   if (node_for(key, rivals) != 0) return false;
   return std::ranges::any_of(view_.members, [&](const placement_member& m) {
     if (!m.has_role) return false;
-    const bool is_sealed = m.state.view == digest_ && m.state.is_sealed;
-    return (!is_sealed && stalled_for_ < patience_ms) ||
+    return (!is_sealed(m) && !acts_alone_) ||
            (m.node != owner && (m.state.keeps_many || lists(m.state, key)));
   });
 }
@@ -213,7 +225,33 @@ bool placement::is_moving(std::string_view key, std::uint32_t owner) const {
 std::optional<std::uint32_t> placement::keeper_of(std::string_view key) const {
   for (const placement_member& m : view_.members)
     if (m.node != here && lists(m.state, key)) return m.node;
-  return std::nullopt;
+  // A host that cannot list its keys has those that it has owned before.
+  const placement_member* best = nullptr;
+  for (const placement_member& m : view_.members)
+    if (m.state.keeps_many && is_sealed(m) && (!best || hashes_higher(key, m, *best))) best = &m;
+  if (!best || best->node == here) return std::nullopt;
+  return best->node;
+}
+
+/// Each of these hosts lists all its keys, which stay where they are.
+placement::destination placement::route_among_drained(std::string_view key) const {
+  const placement_member* best = &self();
+  bool is_alone = true, is_known = true;
+  for (const placement_member& m : view_.members) {
+    if (!m.has_role) continue;
+    is_alone = is_alone && m.node == here;
+    is_known = is_known && (is_sealed(m) || acts_alone_);
+    if (hashes_higher(key, m, *best)) best = &m;
+  }
+  if (is_alone || (is_sealed(self()) && lists(state(), key))) return {destination::kind::send};
+  if (!is_known) return {destination::kind::vacant};
+  return {destination::kind::send, keeper_of(key).value_or(state().keeps_many ? here : best->node)};
+}
+
+bool placement::hashes_higher(std::string_view key, const placement_member& a,
+                              const placement_member& b) {
+  const std::array both{serving_node{route_hash(b.name)}, serving_node{route_hash(a.name)}};
+  return node_for(key, both) == 1;
 }
 
 placement::destination placement::without_owner() const {
@@ -226,6 +264,8 @@ placement::destination placement::route(std::string_view key, tick now) {
   using enum destination::kind;
   if (!knows_hosts_) return {meeting};
   if (is_singleton() && hands_over()) return route_to_singleton(now);
+  if (kind_ == placement_kind::plain_keys && hands_over() && is_last_resort())
+    return route_among_drained(key);
   const std::optional<std::uint32_t> owner = owner_of(key, now);
   if (!owner) return without_owner();
   if (is_avoided(*owner, now)) return {vacant};

@@ -35,13 +35,14 @@ enum class placement_kind : std::uint8_t {
 class placement {
  public:
   static constexpr std::uint32_t here = 0;
-  /// How long a new group waits for silent peers.
-  static constexpr tick meeting_ms = 3'000;
+  /// How long a new group waits for silent peers. Replicas and durable keys lose nothing by a wrong
+  /// choice, so they wait less.
+  static constexpr tick meeting_ms = 3'000, short_meeting_ms = 1'000;
   /// How long members may disagree before each acts alone. It exceeds a pause that is no failure.
   static constexpr tick patience_ms = 4'000;
   /// While `needs_time`, `on_time` is due at this interval.
   static constexpr tick poll_ms = 100;
-  static constexpr std::size_t max_kept_keys = 1'000;
+  static constexpr std::size_t max_kept_keys = 50'000;
 
   struct destination {
     enum class kind : std::uint8_t {
@@ -96,6 +97,10 @@ class placement {
   bool is_agreed() const noexcept { return agreeing_ == view_.members.size(); }
   /// Another node can take this one's keys.
   bool has_successor() const noexcept { return has_successor_; }
+  /// This node and all other hosts are drained. They then serve only each other's senders.
+  bool is_last_resort() const noexcept {
+    return self().has_role && self().is_drained && !has_successor_;
+  }
   bool needs_time() const noexcept;
   std::uint64_t view() const noexcept { return digest_; }
   const placement_state& state() const noexcept { return view_.members.front().state; }
@@ -113,6 +118,8 @@ class placement {
   static bool is_host(const placement_member& m) noexcept {
     return m.has_role && !m.is_withdrawn && !m.is_drained;
   }
+  static bool hashes_higher(std::string_view key, const placement_member& a,
+                            const placement_member& b);
   bool is_degraded(const placement_member& m) const noexcept;
   bool is_avoided(std::uint32_t node, tick now) const;
   destination without_owner() const;
@@ -122,7 +129,11 @@ class placement {
   void list_candidates();
   void follow_agreement();
   void follow_hand_over();
+  bool is_sealed(const placement_member& m) const noexcept {
+    return m.state.view == digest_ && m.state.is_sealed;
+  }
   bool is_moving(std::string_view key, std::uint32_t owner) const;
+  destination route_among_drained(std::string_view key) const;
 
   // Singletons: placement_singleton.cpp.
   const placement_member* find_holder() const;
@@ -130,6 +141,7 @@ class placement {
   void release_if_due(tick now);
   void claim_if_due(tick now);
   bool is_challenger() const;
+  std::uint64_t next_generation() const;
   destination route_to_singleton(tick now);
 
   const placement_kind kind_;
@@ -147,6 +159,8 @@ class placement {
   std::uint64_t digest_ = 0;
   std::size_t agreeing_ = 0, sealed_ = 0;  ///< members, with `digest_`
   tick stalled_for_ = 0;  ///< since one of those numbers last rose
+  tick disagreed_for_ = 0;  ///< over any number of views
+  bool acts_alone_ = false;  ///< in this view
   std::set<std::uint64_t> settled_;  ///< the members whose arrival or drain moves no more keys
   std::vector<serving_node> unsettled_;  ///< the other members with the role
 

@@ -4,7 +4,6 @@
 #include <coppice/supervision/groups/placement_private.hpp>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 namespace coppice::detail {
@@ -16,11 +15,6 @@ constexpr tick settling_ms = 1'000;
 
 bool holds(const placement_member& m) {
   return m.state.claim == singleton_claim::running || m.state.claim == singleton_claim::releasing;
-}
-
-bool hashes_higher(std::string_view id, const placement_member& a, const placement_member& b) {
-  return node_for(id, std::array{serving_node{route_hash(b.name)},
-                                 serving_node{route_hash(a.name)}}) == 1;
 }
 
 }  // namespace
@@ -69,7 +63,8 @@ void placement::release_if_due(tick now) {
     leaves = leaves || (has_successor_ && owner_of({}, now) != here);
   } else {
     const placement_member* const holder = find_holder();
-    const bool is_outdone = holder && holder->node != here && (has_lease || !is_challenger());
+    const bool is_outdone =
+        holder && holder->node != here && (has_lease || !(holder->is_suspect || is_challenger()));
     leaves = leaves || is_outdone || (is_unfit && has_successor_);
   }
   if (leaves) own.claim = has_lease ? releasing : none;
@@ -106,6 +101,16 @@ void placement::follow_holder() {
   if (!is_any_unserved_ || (!holder && had_holder)) unserved_for_ = 0;
 }
 
+/// After a partition, the instance of a minority gives way to the one that it could not reach.
+std::uint64_t placement::next_generation() const {
+  constexpr std::uint64_t first_generation = 1'000;
+  if (!last_holder_) return first_generation;
+  // The other nodes of the lost side may not be unreachable yet.
+  const auto suspects = std::ranges::count_if(view_.members, &placement_member::is_suspect);
+  const bool is_minority = 2 * (view_.reach - suspects) < last_holder_->state.reach;
+  return is_minority ? last_holder_->state.generation - 1 : last_holder_->state.generation + 1;
+}
+
 void placement::claim_if_due(tick now) {
   using enum singleton_claim;
   follow_holder();
@@ -121,19 +126,16 @@ void placement::claim_if_due(tick now) {
         });
     const bool is_vacant =
         own.lacks_holder && !is_expected_elsewhere && (has_lost_holder_ || own.is_sealed);
-    if (!(is_chosen && is_vacant) && !is_challenger()) return;
+    // Watching a hung holder's lease takes a whole period, and costs a live holder nothing.
+    const bool stands_by = kind_ == placement_kind::plain_singleton && !own.lacks_holder &&
+                           !is_expected_elsewhere && find_holder()->is_suspect;
+    if (!(is_chosen && (is_vacant || stands_by)) && !is_challenger()) return;
   } else if (!is_chosen) {
     return;
   }
   rank_at_claim_ = self().rank;
   own.claim = kind_ == placement_kind::durable_singleton || term_ != 0 ? running : waiting;
-  // After a partition, the instance of a minority gives way to the one that it could not reach.
-  constexpr std::uint64_t first_generation = 1'000;
-  own.generation = term_ != 0      ? term_
-                   : !last_holder_ ? first_generation
-                   : 2 * view_.reach < last_holder_->state.reach
-                       ? last_holder_->state.generation - 1
-                       : last_holder_->state.generation + 1;
+  own.generation = term_ != 0 ? term_ : next_generation();
   follow_holder();
 }
 
@@ -141,13 +143,12 @@ placement::destination placement::route_to_singleton(tick now) {
   using enum destination::kind;
   const placement_member* const holder = find_holder();
   const bool is_durable = kind_ == placement_kind::durable_singleton;
-  const bool is_last_resort = self().has_role && self().is_drained && !has_successor_;
   if (holder) {
     if (holder->state.claim == singleton_claim::releasing) return {moving, holder->node};
     if (holder->node == here) return {send};
     if (!holder->is_drained && !is_avoided(holder->node, now)) return {send, holder->node};
   }
-  if (is_last_resort && !view_.is_held_back && (is_durable || !holder)) return {send};
+  if (is_last_resort() && !view_.is_held_back && (is_durable || !holder)) return {send};
   // The store lets any node serve a durable singleton, so its callers need not wait for a claim.
   if (is_durable && !holder && (has_lost_holder_ || vacant_for_ >= patience_ms + settling_ms))
     if (const auto owner = owner_of({}, now); owner && !is_avoided(*owner, now))

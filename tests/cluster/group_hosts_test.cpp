@@ -44,7 +44,7 @@ TEST_CASE(
                           "940391059106c3"
                           "0802"
                           "c39194a22f6103c3"
-                          "9801c39109c2020405c2"));
+                          "9901c39109c2020405c2c2"));
   CHECK(std::string{hosting::name} == "coppice.hosting");
   CHECK_FALSE(detail::shapes_differ("{s,[{s,i}],b,b}", detail::shape_of<hosting>()));
   CHECK_FALSE(detail::shapes_differ("{}", detail::shape_of<hosting_heard>()));

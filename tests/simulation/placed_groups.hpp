@@ -47,6 +47,8 @@ enum class habit : std::uint8_t {
   polls,  ///< it always has a request with a continuation open
   polls_in_handler,  ///< it always awaits, in the handler of a message to itself
   chats,  ///< it keeps asking the key `partner`, with a continuation
+  relays,  ///< it asks the key `partner` once, with a continuation, and that calls it back
+  calls_back,  ///< it asks the key `partner` before it answers
 };
 
 struct receipt {
@@ -172,6 +174,9 @@ class cluster_of_groups {
   std::deque<instance> instances;
   std::vector<deed> deeds;
   int failed_chats = 0;
+  /// The next plain key to stop asks the plain singleton, or that one asks `called_key`.
+  std::map<kind, bool> calls_in_stopping;
+  std::string called_key;
   std::vector<std::string> log;
   std::map<std::size_t, std::array<ref<job>, all_kinds.size()>> refs;
   testing::memory_store store;
@@ -240,6 +245,12 @@ class plain_worker : public actor<job, next_poll> {
  public:
   explicit plain_worker(const place& at) : me_(at, path()) {}
   task<> stopping(const exit_reason&) {
+    if (std::exchange(me_.at.in->calls_in_stopping[me_.at.of], false)) {
+      const kind other = me_.at.of == plain_keys ? plain_singleton : plain_keys;
+      auto asked = ask(me_.at.in->refs[me_.at.node][other], job{me_.at.in->called_key}, 4s);
+      const result<receipt> reply = co_await asked;
+      me_.at.in->failed_chats += reply ? 0 : 1;
+    }
     if (me_.at.in->settings.stopping == 0ms) co_return;
     auto saving = pause(me_.at.in->settings.stopping);
     co_await saving;
@@ -252,6 +263,14 @@ class plain_worker : public actor<job, next_poll> {
     if (x.then == habit::polls) poll();
     if (x.then == habit::polls_in_handler) send(self(), next_poll{});
     if (x.then == habit::chats) chat(x.partner);
+    if (x.then == habit::relays)
+      ask(own_group(), job{x.partner, 0, 0, 200, habit::calls_back, x.id}, 20s)
+          .then([this](const result<receipt>& reply) { me_.at.in->failed_chats += reply ? 0 : 1; });
+    if (x.then == habit::calls_back) {
+      auto asked = ask(own_group(), job{x.partner}, 20s);
+      const result<receipt> reply = co_await asked;
+      me_.at.in->failed_chats += reply ? 0 : 1;
+    }
     co_return me_.note(x);
   }
   task<> on(const next_poll&) {
@@ -261,11 +280,12 @@ class plain_worker : public actor<job, next_poll> {
   }
 
  private:
+  const ref<job>& own_group() const { return me_.at.in->refs[me_.at.node][me_.at.of]; }
   void poll() {
     ask(me_.at.source, slow_answer{}, 30s).then([this](const result<done>&) { poll(); });
   }
   void chat(const std::string& partner) {
-    ask(me_.at.in->refs[me_.at.node][me_.at.of], job{.id = partner, .takes_ms = 20}, 20s)
+    ask(own_group(), job{.id = partner, .takes_ms = 20}, 20s)
         .then([this, partner](const result<receipt>& reply) {
           me_.at.in->failed_chats += reply ? 0 : 1;
           chat(partner);

@@ -25,6 +25,32 @@ int use_steadily(cluster_of_groups& c, const std::vector<std::string>& keys, mil
   return count;
 }
 
+struct kept_request {
+  static constexpr std::string_view name = "test.kept_request";
+  std::string id;
+  int polls = 0;  ///< before the answer; the actor goes on polling afterwards
+  static constexpr auto key = &kept_request::id;
+  using reply = receipt;
+};
+class slot_keeper : public actor<kept_request> {
+ public:
+  slot_keeper(ref<slow_answer> source, std::uint32_t node)
+      : source_(std::move(source)), node_(node) {}
+  void on(const kept_request& x, reply_slot<receipt> slot) { poll(x.polls, std::move(slot)); }
+
+ private:
+  void poll(int left, reply_slot<receipt> slot) {
+    if (left == 0) slot.answer(receipt{.node = node_});
+    ask(source_, slow_answer{}, 30s)
+        .then([this, left, kept = std::move(slot)](const result<done>&) mutable {
+          poll(left - 1, std::move(kept));
+        });
+  }
+
+  const ref<slow_answer> source_;
+  const std::uint32_t node_;
+};
+
 class greeter : public actor<next_poll> {
  public:
   greeter(cluster_of_groups* in, std::size_t node) : in_(*in), node_(node) {}
@@ -123,6 +149,18 @@ TEST_CASE("with one broken link, a plain singleton moves to a node that all othe
   }
 }
 
+TEST_CASE("a plain singleton leaves a hung node one lease after that has become suspect") {
+  cluster_of_groups c{{}};
+  c.start();
+  const std::uint32_t holder = c.host_of(plain_singleton);
+  c.run.stall(holder, 10s);
+  c.run.advance(6500ms);
+  CHECK(c.ask(0, plain_singleton, {"x"}, 100ms).value().node != holder);
+  c.run.advance(5s);
+  CHECK(c.has_logged("its lease was not renewed in time"));
+  CHECK(c.running(plain_singleton) == 1);
+}
+
 TEST_CASE("a holder whose peers have failed goes on") {
   cluster_of_groups c{{}};
   c.start();
@@ -190,6 +228,100 @@ TEST_CASE("a key that is never idle moves within 10 s") {
     }
     CHECK(c.failed_chats == 0);
   }
+}
+
+TEST_CASE("a moving key is called back by an actor on another node") {
+  cluster_of_groups c{{}};
+  c.start();
+  const std::string key = c.keys_on(1, plain_keys, 1)[0], partner = c.keys_on(2, plain_keys, 1)[0];
+  REQUIRE(c.ask(0, plain_keys, {.id = key, .then = habit::relays, .partner = partner}));
+  c.drain(1);
+  c.run.advance(1s);
+  CHECK(c.ask(0, plain_keys, {key}, 100ms).value().node != 1);
+  CHECK(c.failed_chats == 0);
+  CHECK_FALSE(c.has_overlap(plain_keys));
+}
+
+TEST_CASE("a request in a reply slot delays a move until it is answered, and no longer") {
+  ref<kept_request> keepers;
+  cluster_of_groups c{{.add = [&keepers](testing::simulated_node& n, children& top) {
+    const ref<slow_answer> source = top.add<slow_source>("polled");
+    const ref<kept_request> group = top.keyed<slot_keeper>(
+        group_spec{.id = "keepers", .role = "host"}, source, static_cast<std::uint32_t>(n.index()));
+    if (n.index() == 0) keepers = group;
+  }}};
+  c.start();
+  const std::string key = c.keys_on(1, plain_keys, 1)[0];
+  auto slow = c.run[0].run().begin_ask(keepers, kept_request{key, 12}, 300s);
+  c.run.advance(100ms);
+  c.drain(1);
+  c.run.advance(14s);
+  REQUIRE(slow.answered());
+  CHECK(slow.take().value().node == 1);
+  auto later = c.run[0].run().begin_ask(keepers, kept_request{key}, 200ms);
+  c.run.advance(300ms);
+  CHECK(later.take().value().node != 1);
+  keepers = {};
+}
+
+TEST_CASE("a key and a singleton can call each other in `stopping`") {
+  cluster_of_groups c{{}};
+  c.start();
+  const std::uint32_t host = c.host_of(plain_singleton);
+  c.called_key = c.keys_on(host, plain_keys, 1)[0];
+  c.calls_in_stopping = {{plain_keys, true}, {plain_singleton, true}};
+  c.run.shut_down(host);
+  c.run.advance(2s);
+  CHECK_FALSE(c.run[host].running());
+  CHECK(c.failed_chats == 0);
+}
+
+TEST_CASE("a key has one instance when its node is undrained and drained again during its stop") {
+  cluster_of_groups c{{.stopping = 500ms}};
+  c.start();
+  const std::string key = c.keys_on(1, plain_keys, 1)[0];
+  for (const bool is_drained : {true, false, true}) {
+    c.drain(1, is_drained);
+    c.run.advance(100ms);
+    c.send(0, plain_keys, {key, sender, 0, 1'000});
+  }
+  c.run.advance(5s);
+  CHECK(c.handled(sender).size() == 3);
+  CHECK_FALSE(c.has_overlap(plain_keys));
+}
+
+TEST_CASE("a key has one instance when all its hosts are drained") {
+  cluster_of_groups c{{}};
+  c.start();
+  const auto use_all = [&c](const std::string& prefix) {
+    for (int i = 0; i < 6; ++i)
+      for (const std::size_t from : {1U, 2U, 3U})
+        CHECK(c.ask(from, plain_keys, {prefix + std::to_string(i)}));
+  };
+  for (const std::size_t node : {1U, 2U, 3U}) {
+    c.drain(node);
+    use_all("old");
+  }
+  use_all("new");
+  c.drain(2, false);
+  use_all("new");
+  CHECK_FALSE(c.has_overlap(plain_keys));
+}
+
+TEST_CASE("a stopping sender gives its waiting messages to the key's old actor") {
+  cluster_of_groups c{{}};
+  c.start();
+  const std::string key = c.keys_on(1, plain_keys, 1)[0];
+  c.send(0, plain_keys, {key, sender, 0, 4'000});
+  c.drain(1);
+  c.run.advance(100ms);
+  c.send(0, plain_keys, {key, sender, 1});
+  c.run.shut_down(0);
+  c.run.advance(500ms);
+  CHECK_FALSE(c.run[0].running());
+  c.run.advance(5s);
+  CHECK(c.handled(sender) == numbers_below(2));
+  CHECK_FALSE(c.has_overlap(plain_keys));
 }
 
 TEST_CASE("second instances serve a node with a broken link, and end when it is repaired") {

@@ -54,14 +54,41 @@ struct placed_node {
 TEST_CASE("a new group waits 3 s for a silent peer, without its own pauses") {
   placement_view alone = hosts({"a"});
   alone.has_met_peers = false;
-  placed_node n{placement_kind::durable_keys, alone};
+  placed_node n{placement_kind::plain_keys, alone};
   n.rules.on_time(n.now += 60'000);
   n.pass(2'500);
   CHECK(n.route("x") == route_kind::meeting);
   n.pass(500);
-  CHECK(n.route("x") == route_kind::send);
   n.rules.on_flushed(n.now);
+  n.rules.on_kept_keys({}, n.now);
+  CHECK(n.route("x") == route_kind::send);
   CHECK_FALSE(n.rules.needs_time());
+}
+
+TEST_CASE("replicas and durable keys wait only 1 s for a silent peer") {
+  placement_view alone = hosts({"a"});
+  alone.has_met_peers = false;
+  for (const placement_kind kind : {placement_kind::replicas, placement_kind::durable_keys}) {
+    placed_node n{kind, alone};
+    n.pass(900);
+    CHECK_FALSE(n.rules.knows_hosts());
+    n.pass(100);
+    CHECK(n.rules.knows_hosts());
+  }
+}
+
+TEST_CASE("a member that keeps restarting does not prolong a disagreement") {
+  placed_node n{placement_kind::plain_keys, hosts({"a", "b"})};
+  n.view.members.push_back({2, "caller"});
+  for (int restart = 0; restart < 5; ++restart) {
+    ++n.view.members[2].epoch;
+    n.update();
+    n.pass(2'000);
+  }
+  CHECK(n.rules.may_release());
+  CHECK(n.rules.state().is_divided);
+  n.agree();
+  CHECK_FALSE(n.rules.state().is_divided);
 }
 
 TEST_CASE("only the keys that move wait for a member that disagrees, and only for a time") {
