@@ -109,7 +109,7 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
 void keyed_group::router::take_event(std::string&& key, node* x) {
   // A durable actor's requests can wait for a whole partition, so one-way messages overtake them.
   const bool may_queue = durable_ ? held_events_ > 0 : !waiting_.empty();
-  if (!may_queue || !pending_->is_waiting(key))
+  if ((!may_queue || !pending_->is_waiting(key)) && !offered_.contains(key))
     if (const auto to = rules().route(key, now()); to.what == route_kind::send) {
       if (to.node == placement::here) return group_.serve(std::move(key), x);
       return forward_event(key, x, to.node);
@@ -202,7 +202,9 @@ bool keyed_group::router::send_to_old_actor(waiting_message& x, bool overtakes_e
   if (departures_.contains(key))
     return departures_.accepts_late_request(key) && forward(x, placement::here);
   const auto keeper = rules().keeper_of(key);
-  return keeper && forward(x, *keeper);
+  if (!keeper || !forward(x, *keeper)) return false;
+  offered_[key] = x.call;
+  return true;
 }
 
 void keyed_group::router::came_back(routed_request&& x, std::size_t from_place) {
@@ -271,7 +273,8 @@ bool keyed_group::router::serve_event(waiting_message& x, bool is_blocked) {
       (to.what == route_kind::no_host && now() - x.since >= event_wait_for_host_ms))
     discard(x.event, dead_letter_reason::stopped, *group_.cell_);
   else if (is_blocked || to.what != route_kind::send ||
-           group_.cell_->state() == cell_state::stopping)
+           group_.cell_->state() == cell_state::stopping ||
+           (offered_.contains(x.call->key()) && !x.call->may_go_to(to.node)))
     return false;
   else forward_event(x.call->key(), x.event, to.node);
   --x.call->waiting();
@@ -281,6 +284,7 @@ bool keyed_group::router::serve_event(waiting_message& x, bool is_blocked) {
 
 void keyed_group::router::serve() {
   ledger_->awaited = !waiting_.empty();  // set before the retries, so that no reply is missed
+  std::erase_if(offered_, [](const auto& each) { return each.second.expired(); });
   awaits_reply_ = false;
   bool any = false;
   next_deadline_ = 0;

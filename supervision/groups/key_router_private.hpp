@@ -106,8 +106,10 @@ class keyed_group::router final : placement_shell::owner {
   bool told_empty_ = false, is_singleton_departing_ = false;
   std::uint64_t order_ = 0;  ///< of the last message that was held or tracked
   std::map<std::uint64_t, waiting_message> waiting_;  ///< by order
-  std::size_t held_events_ = 0;  ///< the one-way messages among them
-  bool awaits_reply_ = false;  ///< one of them waits behind a request in flight
+  /// By key, the last request that was offered to an old actor. It may still be refused.
+  std::map<std::string, std::weak_ptr<pending_ask>> offered_;
+  std::size_t held_events_ = 0;  ///< the one-way messages in `waiting_`
+  bool awaits_reply_ = false;  ///< a message waits behind a request in flight
   wait_budget budget_{*group_.cell_};
   tick next_deadline_ = 0;  ///< the earliest in `waiting_`
   std::uint32_t rounds_ = 0;  ///< consecutive retry rounds without progress
