@@ -100,7 +100,8 @@ void api_view::add_problems(std::vector<http::metric>& to) const {
                         http::metric_type::gauge};
   for (const detail::missing_host& one : of_.hosts.findings())
     if (one.is_problem) hostless.samples.push_back({{{"group", one.path}, {"role", one.role}}, 1});
-  if (!hostless.samples.empty()) to.push_back(std::move(hostless));
+  if (hostless.samples.empty()) hostless.samples.push_back({{{"group", "none"}, {"role", ""}}, 0});
+  to.push_back(std::move(hostless));
 }
 
 }  // namespace coppice
