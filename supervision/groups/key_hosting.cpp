@@ -49,25 +49,24 @@ void keyed_group::router::accept(std::string&& key, node* x) {
 
 bool keyed_group::router::accepts(const std::string& key, const node& x) {
   const bool is_request = x.type->kind == node_kind::request;
-  const bool is_drained = leaving_ && context_.rules.refuse_while_draining;
   // A partition that runs beside its owner would lose most conflicts, and then the message.
   if (!is_request && group_.limits_.always > 0 && !group_.limits_.alone)
     return rules().knows_hosts() && !rules().is_foreign(key, now());
-  if (!rules().hands_over()) return !is_request || !is_drained;
+  if (!rules().hands_over()) return !is_request || !leaving_;
   if (group_.limits_.alone) {
     const singleton_claim claim = rules().state().claim;
     if (claim == singleton_claim::releasing) return !rules().may_release();
-    return !is_drained && (durable_ || claim == singleton_claim::running);
+    return !leaving_ && (durable_ || claim == singleton_claim::running);
   }
   const auto local = group_.all_.find(key);
   const bool has_actor = local != group_.all_.end() && !local->second.leaving;
-  if (is_drained && !rules().has_successor()) {
+  if (leaving_ && !rules().has_successor()) {
     const placement::destination to = rules().route(key, now());
     return has_actor ||
            (to.what == placement::destination::kind::send && to.node == placement::here);
   }
   // The sender may route by an earlier view, or may be unable to reach the owner.
-  if (!rules().may_release() || (!is_drained && !rules().is_agreed())) return true;
+  if (!rules().may_release() || (!leaving_ && !rules().is_agreed())) return true;
   if (departures_.contains(key))
     return is_request ? departures_.accepts_late_request(key) : has_actor;
   return has_actor || !rules().is_foreign(key, now());

@@ -126,9 +126,7 @@ void group::router::update_nodes(group_peers&& elsewhere) {
 /// On a drained node, tells the registry once no requests from other nodes remain.
 void group::router::tell_if_empty() {
   if (!leaving_ || told_empty_ || !registry_) return;
-  if (!elsewhere_.empty() && !placed_.rules().may_release() &&
-      context_of(*group_.cell_).rules.refuse_while_draining)
-    return;
+  if (!elsewhere_.empty() && !placed_.rules().may_release()) return;
   ledger_->awaited = true;
   const bool any = std::any_of(wait_queue_.begin(), wait_queue_.end(),
                                [](const auto& entry) { return entry.second.routed.what->remote; });
@@ -214,7 +212,7 @@ bool group::router::all_wait(const request& x, const group_peer& there) const {
 
 /// Returns false if the request has to wait. Otherwise it has been forwarded or answered.
 bool group::router::try_route(const routed_request& x) {
-  if (x.what->remote && leaving_ && context_of(*group_.cell_).rules.refuse_while_draining) {
+  if (x.what->remote && leaving_) {
     refuse(x.what, errc::moved, "the node is being drained");
     return true;
   }

@@ -21,7 +21,7 @@ struct totals {
 };
 
 /// What befalls the nodes.
-enum class troubles : std::uint8_t { all, restarts };
+enum class troubles : std::uint8_t { all, restarts, kills };
 
 /// Drained, stopped and started again.
 void restart(office& o, std::size_t node) {
@@ -40,7 +40,7 @@ void make_trouble(office& o, troubles which) {
   const auto back = [&run, node] {
     if (!run[node].running()) run.start(node);
   };
-  switch (run.any(7)) {
+  switch (which == troubles::kills ? 0 : run.any(7)) {
     case 0:
       run.end(node, testing::crash::killed);
       run.after(300ms, back);
@@ -106,10 +106,8 @@ totals play(std::uint64_t seed, troubles which = troubles::all) {
 }
 
 /// With this rule left out a promise is broken in one of some runs.
-bool is_needed(bool detail::fault_switches::*rule, int totals::*broken,
-               troubles which = troubles::all, std::uint64_t likely_seed = 1) {
-  return some_seed_fails_without(
-      rule, [&](std::uint64_t seed) { return play(seed, which).*broken > 0; }, likely_seed);
+bool is_needed(bool detail::fault_switches::*rule, int totals::*broken) {
+  return some_seed_fails_without(rule, [&](std::uint64_t seed) { return play(seed).*broken > 0; });
 }
 
 }  // namespace
@@ -145,7 +143,4 @@ TEST_CASE("a node that is restarted in order costs nobody an answer, whatever wa
   }
 }
 
-TEST_CASE("without leaving in order it does") {
-  CHECK(is_needed(&detail::fault_switches::refuse_while_draining, &totals::lost, troubles::restarts,
-                  236));
-}
+TEST_CASE("without leaving in order it does") { CHECK(play(1, troubles::kills).lost > 0); }

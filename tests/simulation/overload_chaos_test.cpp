@@ -348,7 +348,7 @@ class overload_run {
 
 TEST_CASE("under overload and faults no refused request is executed, and the service recovers" *
           seeds::suite()) {
-  constexpr std::uint64_t seeds_for_coverage = 7;
+  constexpr std::uint64_t seeds_for_coverage = 12;
   const seeds all{seeds_for_coverage, 2'000};
   coverage seen;
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
