@@ -535,7 +535,7 @@ def group_hosts() -> None:
         configure("spare")
         shows(cluster.restart(), "has no host until a stopped node")
         eventually(lambda: shows(cluster.coppice("status", "--strict"), "spare-0 is optional and stopped"))
-        require("without_host" not in metrics(), "optional nodes that are stopped raise the alert")
+        shows(metrics(), 'without_host{group="none",role=""} 0')  # optional nodes that are stopped raise no alert
         cluster.coppice("scale", "spare", "1")
         cluster.coppice("drain", "spare-0", "--yes")  # so that `scale` does not wait for other hosts
         shows(cluster.coppice("scale", "spare", "0", code=1), r"last node that serves .*plans \(role 'spare'\)")
