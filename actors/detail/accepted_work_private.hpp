@@ -23,8 +23,13 @@ struct accepted_work {
   std::atomic<stage> now{stage::fresh};  ///< any thread may read it
   std::uint64_t last_message = 0;  ///< the value of `cell::handled` after the accepted messages
   tick handlers_since = 0;
-  /// Once finished: has one owner, and one more for each unanswered request in a reply slot.
+  /// Once finished: expires when the requests that are in reply slots at that time are answered.
   std::weak_ptr<const void> slot_requests;
+};
+
+/// Held by the requests that an actor has put into reply slots since `cell::follow` last finished.
+struct slot_token {
+  std::shared_ptr<const slot_token> next;  ///< which thus covers these requests too
 };
 
 /// Keeps a copy of `token` until the request is answered, or returns to its sender.

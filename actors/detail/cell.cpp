@@ -186,6 +186,21 @@ void cell::refused(node* x, lane::outcome why) noexcept {
   destroy(x);
 }
 
+void cell::send_backlog(node* x) noexcept {
+  using enum lane::outcome;
+  lane::outcome outcome = push(x);
+  if (outcome == full && policy_ == overflow::reject && capacity_ == cell_options{}.capacity) {
+    const std::uint32_t weight = weight_of(*x);
+    outcome = weight > 0 && !put_on(weight) ? heavy : lane_.push(x, true, lane::max_capacity);
+    if (outcome == wake) {
+      schedule_for_event();
+      return;
+    }
+    if (weight > 0 && outcome != put && outcome != heavy) take_off(weight);
+  }
+  if (outcome != put) refused(x, outcome);
+}
+
 /// An actor's loop ends if it loses a message to itself. Such a message therefore has a reserve
 /// beyond the mailbox's limits, and is accepted while the actor starts.
 bool cell::admits_own_message(node* x, lane::outcome why) noexcept {

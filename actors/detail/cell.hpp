@@ -181,6 +181,9 @@ class cell {
     if (outcome != lane::outcome::put) [[unlikely]]
       refused(x, outcome);
   }
+  /// Like `send` or `ask`, for a message that may belong to a backlog which the runtime has built
+  /// up. A mailbox with the default options takes such messages up to `lane::max_capacity`.
+  void send_backlog(node* x) noexcept;
   bool tell(control what, exit_reason why = {}, cell* from = nullptr) noexcept;
   /// `index`: what the parent calls it in the reports that follow. `in_order`: its end is told to
   /// the parent's mailbox as well, as `child_ended`.

@@ -51,8 +51,8 @@ void hold_until_answered(request& x, std::shared_ptr<const void> token) {
 request* cell::detach_for_slot() noexcept {
   request* const x = detach_in_hand();
   if (!parent_ || !parent_->type().keyed || !try_add_asker_to_chain(*x)) return x;
-  std::shared_ptr<const void>& token = more().slot_requests;
-  if (!token) token = std::make_shared<char>();
+  std::shared_ptr<slot_token>& token = more().slot_requests;
+  if (!token) token = std::make_shared<slot_token>();
   hold_until_answered(*x, token);
   return x;
 }
@@ -100,7 +100,11 @@ void cell::follow(accepted_work& work) noexcept {
   bool is_waiting = false;
   for_each_wait([&is_waiting](const waiting& w) { is_waiting = is_waiting || w.is_accepted; });
   if (is_waiting) return;
-  if (extras_) work.slot_requests = extras_->slot_requests;
+  if (extras_ && extras_->slot_requests) {
+    const auto accepted = std::exchange(extras_->slot_requests, std::make_shared<slot_token>());
+    accepted->next = extras_->slot_requests;
+    work.slot_requests = accepted;
+  }
   work.now = finished;
 }
 

@@ -130,10 +130,12 @@ struct system_passes {
   tick overdue_until = 0;
 };
 
-/// What few cells need; made on first use.
 /// Like `add_asker_to_chain`, but leaves the request as it is if the chain is too long.
 bool try_add_asker_to_chain(request& x);
 
+struct slot_token;
+
+/// What few cells need; made on first use.
 struct extras {
   timer_queue timers;
   wait_shelves waits;  ///< beyond the cell's own list
@@ -144,7 +146,7 @@ struct extras {
   /// `defer_until_start`.
   node* envelopes = nullptr;
   system_passes passes;
-  std::shared_ptr<const void> slot_requests;  ///< see `hold_until_answered`
+  std::shared_ptr<slot_token> slot_requests;
   node_queue interleaved;  ///< held events that may be handled while a turn waits
   bool partitioned = false;  ///< the held events have been looked through for such
   bool was_start_refused = false;  ///< the last start, by the quarantine

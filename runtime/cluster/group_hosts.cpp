@@ -157,6 +157,8 @@ class group_hosts::teller final
       g.state.kept = {};
       g.state.keeps_many = true;
     }
+    if (others_->leaving && found->second.placed.keeps_any() && !g.state.keeps_any())
+      peers_.on_keys_released();
     found->second.placed = std::move(g.state);
     if (std::exchange(is_announcement_due_, true)) return;
     // A change of the members makes every node announce, so a large cluster gathers more changes.
@@ -522,7 +524,8 @@ class group_hosts::teller final
     ask(detail_ref::make<ref<hosting>>(detail_ref::get(there)), std::move(all),
         proposes ? proposal_timeout : period)
         .then([this, peer, leaving, proposes, announced = std::move(gaps),
-               registration = registration_](const result<hosting_heard>& heard) {
+               registration = registration_,
+               drain_step = peers_.drain_step()](const result<hosting_heard>& heard) {
           for (const auto& [to, count] : announced)
             if (heard) to->confirm(count);
           confirm(peer, registration, heard);
@@ -531,7 +534,7 @@ class group_hosts::teller final
           apply_agreement();
           // A build without groups sends us no group requests.
           if (!leaving || (!heard && !heard.error().not_executed())) return;
-          peers_.on_drain_known(peer);
+          peers_.on_drain_known(peer, drain_step);
           answer_if_left();
         });
   }
@@ -723,7 +726,13 @@ std::set<std::string> group_hosts::served_groups() const {
 bool group_hosts::draining() const noexcept { return others_->leaving; }
 bool group_hosts::has_left() const noexcept { return others_->left; }
 
+void group_hosts::limit_drain(std::chrono::milliseconds time) {
+  detail::core& home = detail::core_of(home_);
+  detail::context_of(home).drain_ends_at = home.clock.now() + time.count();
+}
+
 result<void> group_hosts::leave(std::chrono::milliseconds deadline) {
+  limit_drain(deadline);
   if (!others_->runs_any && !detail::drain_board::of(detail::core_of(home_)).has_followers())
     return {};
   const auto to = detail_ref::make<ref<leave_all>>(detail_ref::get(follower_));

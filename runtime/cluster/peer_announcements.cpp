@@ -96,6 +96,13 @@ std::optional<peer_announcements::interruption> peer_announcements::on_reply(
 
 void peer_announcements::reset_drain() {
   for (peer& p : peers_) p.knows_drain = false;
+  ++drain_step_;
+  has_released_keys_ = false;
+}
+
+void peer_announcements::on_keys_released() {
+  reset_drain();
+  has_released_keys_ = true;
 }
 
 // ---- peers --------------------------------------------------------------------------------------
@@ -107,8 +114,10 @@ std::optional<std::size_t> peer_announcements::find(const std::string& name) con
 }
 
 bool peer_announcements::is_drain_known() const {
-  return std::ranges::all_of(
-      peers_, [](const peer& p) { return p.status != opinion::up || p.knows_drain; });
+  return std::ranges::all_of(peers_, [this](const peer& p) {
+    return p.knows_drain ||
+           (has_released_keys_ ? !is_reachable(p.status) : p.status != opinion::up);
+  });
 }
 
 bool peer_announcements::has_met_peers(std::uint64_t registration,

@@ -70,17 +70,23 @@ class peer_announcements {
   std::optional<interruption> on_reply(std::size_t from, std::uint64_t registration,
                                        std::uint32_t session, const hosting_heard& reply);
   void on_lost_reply(std::size_t from) { peers_[from].has_lost_reply = true; }
-  /// The peer knows that this node is draining.
-  void on_drain_known(std::size_t from) { peers_[from].knows_drain = true; }
+  /// The peer has an announcement of this node's drain, which was sent at that `drain_step`.
+  void on_drain_known(std::size_t from, std::uint64_t step) {
+    peers_[from].knows_drain |= step == drain_step_;
+  }
   /// A drain of this node begins or ends.
   void reset_drain();
+  /// A group of this drained node lists no keys any more. A peer that has not heard that may still
+  /// send messages for them, even if it is suspect now.
+  void on_keys_released();
+  std::uint64_t drain_step() const noexcept { return drain_step_; }
 
   std::size_t size() const noexcept { return peers_.size(); }
   std::optional<std::size_t> find(const std::string& name) const;
   const std::string& incarnation(std::size_t of) const { return peers_[of].incarnation; }
   bool is_up(std::size_t which) const { return peers_[which].status == opinion::up; }
   bool has_announced(std::size_t which) const { return !peers_[which].said.node.empty(); }
-  /// Whether all peers that are up know of this node's drain.
+  /// Whether all peers that may send to this node know of the last step of its drain.
   bool is_drain_known() const;
   /// Whether each reachable peer has confirmed `registration`, and has announced its own groups.
   bool has_met_peers(std::uint64_t registration, const name_test& is_unreachable) const;
@@ -130,6 +136,8 @@ class peer_announcements {
   };
 
   std::vector<peer> peers_;
+  std::uint64_t drain_step_ = 0;
+  bool has_released_keys_ = false;  ///< in this drain
 };
 
 }  // namespace coppice::detail

@@ -538,11 +538,11 @@ void simulation::shut_down(std::size_t node, std::chrono::milliseconds deadline)
   auto& attempts = home.attempts;
   const auto drain = [=, this, &hosts, &attempts] {
     attempts.finish();
-    if (!alone) hosts.drain(true);
     const time_point now = impl_->time.now();
-    impl_->when(node, drained,
-                now + std::min<time_point::duration>((until - now) / 2, longest_drain),
-                [=, this] { impl_->stop_tree(node, until, leave); });
+    const auto time = std::min<time_point::duration>((until - now) / 2, longest_drain);
+    hosts.limit_drain(std::chrono::duration_cast<std::chrono::milliseconds>(time));
+    if (!alone) hosts.drain(true);
+    impl_->when(node, drained, now + time, [=, this] { impl_->stop_tree(node, until, leave); });
   };
   const auto idle = [this, &attempts] { return attempts.drain(now() / 1ms); };
   impl_->when(node, idle, impl_->time.now() + coppice::detail::attempt_gate::share_of(deadline),

@@ -11,7 +11,8 @@ namespace coppice::detail {
 
 namespace {
 
-/// For a handler that is still running when the actor's `shutdown` time has passed.
+/// For a handler that is still running when the actor's `shutdown` time has passed, and for the
+/// last requests that a stopping node accepts.
 constexpr tick last_handler_ms = 2'000;
 
 }  // namespace
@@ -83,8 +84,8 @@ bool keyed_group::departures::has_finished_work(const entry& e, departure& d) co
   if (!is_finished(actor, d, [&actor](accepted_work& work) { actor.follow(work); })) return false;
   const tick now = actor.now();
   // A request in a reply slot may be answered by any later work.
-  const bool owes_reply = now < e.replies_due && (d.work->slot_requests.use_count() > 1 ||
-                                                  d.late_requests.use_count() > 1);
+  const bool owes_reply =
+      has_requests_to_finish(e, d) || (now < e.replies_due && d.last_requests.use_count() > 1);
   if (has_nothing_to_do && !owes_reply) return true;
   if (d.stop_by == 0) d.stop_by = now + actor.shutdown_ms();
   if (now < d.stop_by || (owes_reply && !group_.is_idle(e)) || has_delegated_work(actor))
@@ -93,6 +94,16 @@ bool keyed_group::departures::has_finished_work(const entry& e, departure& d) co
     if (actor.has_turns()) actor.stop(exit_reason::shutdown(), actor.now() + last_handler_ms, true);
   });
   return true;
+}
+
+/// Only for an actor that has finished its accepted work.
+bool keyed_group::departures::has_requests_to_finish(const entry& e, const departure& d) const {
+  return group_.cell_->now() < e.replies_due &&
+         (!d.work->slot_requests.expired() || d.late_requests.use_count() > 1);
+}
+
+bool keyed_group::departures::is_overdue(const departure& d) const {
+  return d.stop_by != 0 && group_.cell_->now() >= d.stop_by;
 }
 
 std::vector<std::string_view> keyed_group::departures::keys() const {
@@ -106,14 +117,18 @@ bool keyed_group::departures::accepts_late_request(const std::string& key) const
   const departure& d = all_.at(key);
   const auto found = group_.all_.find(key);
   if (found == group_.all_.end() || found->second.leaving) return false;
-  if (d.stop_by != 0 && group_.cell_->now() >= d.stop_by) return false;
   const entry& e = found->second;
+  if (has_ended(e) || (is_overdue(d) && !has_requests_to_finish(e, d))) return false;
+  if (const tick end = context_of(*group_.cell_).drain_ends_at;
+      end != 0 && group_.cell_->now() >= end - last_handler_ms)
+    return false;
   return e.actor->type().is_interleaved ||
          (d.work ? d.work->now >= accepted_work::stage::continuations : group_.is_idle(e));
 }
 
 void keyed_group::departures::add_late_request(const std::string& key, request& x) {
-  std::shared_ptr<const void>& token = all_.at(key).late_requests;
+  departure& d = all_.at(key);
+  std::shared_ptr<const void>& token = is_overdue(d) ? d.last_requests : d.late_requests;
   if (!token) token = std::make_shared<char>();
   hold_until_answered(x, token);
 }

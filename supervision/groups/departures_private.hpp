@@ -45,6 +45,8 @@ class keyed_group::departures {
     tick stop_by = 0;  ///< zero: it has accepted work
     std::shared_ptr<accepted_work> work{};
     std::shared_ptr<const void> late_requests{};  ///< see `hold_until_answered`
+    /// Accepted after `stop_by`. They delay the stop, but let no further requests in.
+    std::shared_ptr<const void> last_requests{};
     bool is_stopped = false;
   };
 
@@ -52,6 +54,8 @@ class keyed_group::departures {
   bool is_finished(cell& actor, departure& d, F advance_work) const;
   bool has_finished_mailbox(const entry& e, departure& d) const;
   bool has_finished_work(const entry& e, departure& d) const;
+  bool has_requests_to_finish(const entry& e, const departure& d) const;
+  bool is_overdue(const departure& d) const;
 
   keyed_group& group_;
   std::map<std::string, departure> all_;

@@ -52,24 +52,30 @@ bool keyed_group::router::accepts(const std::string& key, const node& x) {
   // A partition that runs beside its owner would lose most conflicts, and then the message.
   if (!is_request && group_.limits_.always > 0 && !group_.limits_.alone)
     return rules().knows_hosts() && !rules().is_foreign(key, now());
+  const call_mark* const mark = is_request ? static_cast<const request&>(x).mark() : nullptr;
+  if (mark && mark->is_offer)
+    return departures_.contains(key) ? departures_.accepts_late_request(key) : has_actor(key);
   if (!rules().hands_over()) return !is_request || !leaving_;
   if (group_.limits_.alone) {
     const singleton_claim claim = rules().state().claim;
     if (claim == singleton_claim::releasing) return !rules().may_release();
     return !leaving_ && (durable_ || claim == singleton_claim::running);
   }
-  const auto local = group_.all_.find(key);
-  const bool has_actor = local != group_.all_.end() && !local->second.leaving;
   if (leaving_ && !rules().has_successor()) {
     const placement::destination to = rules().route(key, now());
-    return has_actor ||
+    return has_actor(key) ||
            (to.what == placement::destination::kind::send && to.node == placement::here);
   }
   // The sender may route by an earlier view, or may be unable to reach the owner.
   if (!rules().may_release() || (!leaving_ && !rules().is_agreed())) return true;
   if (departures_.contains(key))
-    return is_request ? departures_.accepts_late_request(key) : has_actor;
-  return has_actor || !rules().is_foreign(key, now());
+    return is_request ? departures_.accepts_late_request(key) : has_actor(key);
+  return has_actor(key) || !rules().is_foreign(key, now());
+}
+
+bool keyed_group::router::has_actor(const std::string& key) const {
+  const auto found = group_.all_.find(key);
+  return found != group_.all_.end() && !found->second.leaving && !has_ended(found->second);
 }
 
 /// Makes sure that an actor ends which a node with another view has used here.
@@ -245,7 +251,9 @@ void keyed_group::router::publish_stalls() {
 /// On a drained node, tells the registry once nothing is left to hand over, or no node can take it.
 void keyed_group::router::tell_if_empty() {
   if (!leaving_ || told_empty_ || !registry_) return;
-  if (rules().has_successor() && !(rules().state().is_sealed && group_.all_.empty())) return;
+  const placement_state& own = rules().state();
+  if (rules().has_successor() && (!own.is_sealed || own.keeps_any() || !group_.all_.empty()))
+    return;
   told_empty_ = true;
   registry_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
 }

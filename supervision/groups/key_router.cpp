@@ -127,7 +127,12 @@ void keyed_group::router::take_event(std::string&& key, node* x) {
 void keyed_group::router::forward_event(const std::string& key, node* x, std::uint32_t to) {
   if (to == placement::here) return group_.serve(std::string{key}, x);
   x->type = x->type->sent_on;
-  placed_.use(to)->send(x);
+  deliver(*placed_.use(to), x);
+}
+
+void keyed_group::router::deliver(cell& to, node* x) const {
+  if (rules().expects_backlog(now())) to.send_backlog(x);
+  else to.send(x);
 }
 
 void keyed_group::router::take_request(std::string&& key, request* x) {
@@ -165,9 +170,10 @@ bool keyed_group::router::send(routed_request& x) {
   return forward(x, to.node);
 }
 
-bool keyed_group::router::forward(routed_request& x, std::uint32_t to) {
+bool keyed_group::router::forward(routed_request& x, std::uint32_t to, bool is_offer) {
   // Preserves a sender's order: requests in flight at another node must be answered first.
-  if (context_.rules.one_place_at_a_time && !x.call->may_go_to(to)) {
+  if (context_.rules.one_place_at_a_time &&
+      !(is_offer ? x.call->may_be_offered_to(to) : x.call->may_go_to(to))) {
     awaits_reply_ = true;
     return false;
   }
@@ -177,10 +183,11 @@ bool keyed_group::router::forward(routed_request& x, std::uint32_t to) {
   if (is_new && durable_ && last.load(std::memory_order_relaxed) == 0) return false;
   // Only durable actors remember request ids across restarts of this node.
   x.call->goes_to(to, !is_new ? 0 : durable_ ? ++last : x.call->order());
+  x.call->set_offer(is_offer);
   begin_forwarding(x, ledger_, to, durable_);
   request* const what = x.what;
   if (to != placement::here) {
-    placed_.use(to)->ask(what);
+    deliver(*placed_.use(to), what);
     return true;
   }
   if (!durable_ && departures_.contains(x.call->key()))
@@ -200,9 +207,9 @@ bool keyed_group::router::send_to_old_actor(waiting_message& x, bool overtakes_e
       rules().route(key, now()).what != route_kind::moving)
     return false;
   if (departures_.contains(key))
-    return departures_.accepts_late_request(key) && forward(x, placement::here);
+    return departures_.accepts_late_request(key) && forward(x, placement::here, true);
   const auto keeper = rules().keeper_of(key);
-  if (!keeper || !forward(x, *keeper)) return false;
+  if (!keeper || !forward(x, *keeper, true)) return false;
   offered_[key] = x.call;
   return true;
 }

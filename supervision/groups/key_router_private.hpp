@@ -30,6 +30,8 @@ class keyed_group::router final : placement_shell::owner {
   /// Retries the waiting messages.
   void serve();
   group_state state() const;
+  /// Passes a message to an actor, or to another node's group.
+  void deliver(cell& to, node* x) const;
 
   // The local actors: key_hosting.cpp.
   void update_nodes(group_peers&& elsewhere);
@@ -65,7 +67,7 @@ class keyed_group::router final : placement_shell::owner {
   void take_event(std::string&& key, node* x);
   void take_request(std::string&& key, request* x);
   bool send(routed_request& x);
-  bool forward(routed_request& x, std::uint32_t to);
+  bool forward(routed_request& x, std::uint32_t to, bool is_offer = false);
   void forward_event(const std::string& key, node* x, std::uint32_t to);
   bool send_to_old_actor(waiting_message& x, bool overtakes_events);
   void wait(routed_request&& x);
@@ -81,6 +83,7 @@ class keyed_group::router final : placement_shell::owner {
   void on_placement() override;
   void accept(std::string&& key, node* x);
   bool accepts(const std::string& key, const node& x);
+  bool has_actor(const std::string& key) const;
   void note_forwarded(const std::string& key, node& x);
   void review();
   void review_singleton();

@@ -199,7 +199,8 @@ bool keyed_group::arrives_in_order(entry& e, const call_mark& which) {
 }
 
 void keyed_group::give(entry& to, node* x) const {
-  if (x->type->kind != node_kind::request) return to.actor->send(x);
+  const auto deliver = [&] { return router_ ? router_->deliver(*to.actor, x) : to.actor->send(x); };
+  if (x->type->kind != node_kind::request) return deliver();
   if (core& home = cell_->home(); home.is_screening && to.actor->state() == cell_state::down)
     if (const std::optional<error> why = home.screen->refusal_of_start(*to.actor, false))
       return refuse_screened(*to.actor, x, *why);
@@ -211,7 +212,7 @@ void keyed_group::give(entry& to, node* x) const {
   // Only the actor knows whether its handler really waits.
   const bool may_be_cycle = waits_for(*to.actor, *r);
   to.replies_due = std::max(to.replies_due, r->until);
-  to.actor->ask(r);
+  deliver();
   if (may_be_cycle) to.actor->tell(control::refuse_cycles);
 }
 

@@ -43,6 +43,11 @@ bool pending_ask::may_go_to(std::size_t place) const {
   return state.in_flight == 0 || (state.at == place && !state.broken);
 }
 
+bool pending_ask::may_be_offered_to(std::size_t place) const {
+  const std::lock_guard lock{pending_->mutex_};
+  return at_->second.in_flight == 0 || at_->second.at == place;
+}
+
 void pending_ask::goes_to(std::size_t place, std::uint64_t number) {
   std::lock_guard lock{pending_->mutex_};
   pending_asks_by_key::key_state& state = at_->second;

@@ -58,6 +58,10 @@ class pending_ask {
 
   /// False if other requests for the key must be answered or returned first.
   bool may_go_to(std::size_t place) const;
+  /// Like `may_go_to`, but does not wait for other requests at `place`, which may depend on this
+  /// one. The actor's group refuses a request that overtakes another.
+  bool may_be_offered_to(std::size_t place) const;
+  void set_offer(bool is_offer) noexcept { mark_.is_offer = is_offer; }
   bool has_number() const noexcept { return mark_.number != 0; }
   /// Includes the key in the mark, for the receiver.
   void tells_key() noexcept { mark_.key = key(); }

@@ -14,6 +14,14 @@ namespace {
 constexpr tick patience_factor_for_suspects = 4;
 /// Members that are known to be divided only wait for the messages and announcements in flight.
 constexpr tick divided_patience_ms = 200;
+/// The same wait, if the members keep changing.
+constexpr tick longest_divided_wait_ms = 1'000;
+/// How long the members may disagree, over any number of views, before they are divided.
+constexpr tick longest_disagreement_ms = 2 * placement::patience_ms;
+/// An agreement that is shorter than this may not be enough for a hand-over.
+constexpr tick lasting_agreement_ms = 200;
+/// How long a successor may need for the messages that have waited for it.
+constexpr tick backlog_ms = 30'000;
 
 /// One host between two drains, or during one.
 std::uint64_t identity_of(const placement_member& m) {
@@ -84,9 +92,13 @@ void placement::pass_time(tick now) {
   age_ += passed;
   if (!knows_hosts_) return;
   const bool has_suspect = std::ranges::any_of(view_.members, &placement_member::is_suspect);
-  const tick counted = has_suspect ? passed / patience_factor_for_suspects : passed;
-  stalled_for_ += counted;
-  disagreed_for_ = is_agreed() ? 0 : disagreed_for_ + counted;
+  const tick factor = has_suspect ? patience_factor_for_suspects : 1;
+  stalled_for_ += passed / factor;
+  // Its limit is twice as high, so both end at the same time while a member is suspect.
+  disagreed_for_ += is_agreed() ? -passed * longest_disagreement_ms / lasting_agreement_ms
+                                : std::min(passed, 2 * passed / factor);
+  disagreed_for_ = std::clamp<tick>(disagreed_for_, 0, longest_disagreement_ms);
+  unsealed_for_ = state().is_sealed ? 0 : unsealed_for_ + passed;
   vacant_for_ += state().lacks_holder ? passed : 0;
   unserved_for_ += is_any_unserved_ ? passed : 0;
 }
@@ -94,7 +106,7 @@ void placement::pass_time(tick now) {
 bool placement::needs_time() const noexcept {
   const bool is_waiting = sealed_ < view_.members.size() && !acts_alone_;
   const bool is_unserved = is_any_unserved_ && unserved_for_ < 2 * patience_ms;
-  return !knows_hosts_ || is_waiting || is_unserved;
+  return !knows_hosts_ || is_waiting || is_unserved || (is_agreed() && state().is_divided);
 }
 
 // ---- decisions ----------------------------------------------------------------------------------
@@ -144,9 +156,11 @@ void placement::follow_agreement() {
   placement_state& own = self().state;
   if (const std::uint64_t digest = digest_of(view_.members); digest != digest_) {
     digest_ = digest;
-    own.is_sealed = false;
+    if (std::exchange(own.is_sealed, false)) unsealed_for_ = 0;
     agreeing_ = sealed_ = 0;
     stalled_for_ = 0;
+    acts_alone_ = false;
+    moved_at_ = seen_at_;
   }
   const auto count = [this](bool needs_seal) {
     return static_cast<std::size_t>(
@@ -157,12 +171,15 @@ void placement::follow_agreement() {
   const std::size_t progress = agreeing_ + sealed_;
   agreeing_ = count(false);
   // Changes of the members begin a new view, but must not extend the wait for ever.
-  if (is_agreed() || view_.has_earlier_release) own.is_divided = false;
-  else if (stalled_for_ >= patience_ms || disagreed_for_ >= 2 * patience_ms) own.is_divided = true;
+  if (view_.has_earlier_release || (is_agreed() && disagreed_for_ == 0)) own.is_divided = false;
+  else if (!is_agreed() &&
+           (stalled_for_ >= patience_ms || disagreed_for_ == longest_disagreement_ms))
+    own.is_divided = true;
   const bool is_divided = std::ranges::any_of(
       view_.members, [](const placement_member& m) { return m.state.is_divided; });
-  acts_alone_ =
-      view_.has_earlier_release || stalled_for_ >= (is_divided ? divided_patience_ms : patience_ms);
+  acts_alone_ = view_.has_earlier_release ||
+                stalled_for_ >= (is_divided ? divided_patience_ms : patience_ms) ||
+                (is_divided && (acts_alone_ || unsealed_for_ >= longest_divided_wait_ms));
   if (knows_hosts_ && (is_agreed() || acts_alone_)) {
     own.view = digest_;
     // Any key may be kept, until `on_kept_keys` tells which.
@@ -177,8 +194,9 @@ void placement::follow_agreement() {
 void placement::follow_hand_over() {
   const bool is_done =
       knows_hosts_ && std::ranges::all_of(view_.members, [this](const placement_member& m) {
-        return !m.has_role || (is_sealed(m) && m.state.kept.empty() && !m.state.keeps_many);
+        return !m.has_role || (is_sealed(m) && !m.state.keeps_any());
       });
+  if (!unsettled_.empty()) moved_at_ = seen_at_;
   std::set<std::uint64_t> settled;
   unsettled_.clear();
   for (const placement_member& m : view_.members) {
@@ -284,6 +302,10 @@ bool placement::is_foreign(std::string_view key, tick now) {
     return state().claim == singleton_claim::releasing ||
            (state().claim == singleton_claim::none && has_successor_);
   return has_successor_ && owner_of(key, now) != here;
+}
+
+bool placement::expects_backlog(tick now) const noexcept {
+  return hands_over() && (!unsettled_.empty() || now - moved_at_ < backlog_ms);
 }
 
 bool placement::may_release() const noexcept {

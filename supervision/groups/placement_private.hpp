@@ -87,6 +87,8 @@ class placement {
   /// Whether the key's actor on this node has to end, once `may_release` holds.
   bool is_foreign(std::string_view key, tick now);
   bool may_release() const noexcept;
+  /// Senders may have held many messages for one key, and release them together.
+  bool expects_backlog(tick now) const noexcept;
 
   bool knows_hosts() const noexcept { return knows_hosts_; }
   /// False: keys move at once, and a node serves whatever it is sent.
@@ -159,7 +161,9 @@ class placement {
   std::uint64_t digest_ = 0;
   std::size_t agreeing_ = 0, sealed_ = 0;  ///< members, with `digest_`
   tick stalled_for_ = 0;  ///< since one of those numbers last rose
-  tick disagreed_for_ = 0;  ///< over any number of views
+  tick disagreed_for_ = 0;  ///< over any number of views; it falls quickly during an agreement
+  tick unsealed_for_ = 0;  ///< over any number of views
+  tick moved_at_ = 0;  ///< the last change of the view, or the end of the last hand-over
   bool acts_alone_ = false;  ///< in this view
   std::set<std::uint64_t> settled_;  ///< the members whose arrival or drain moves no more keys
   std::vector<serving_node> unsettled_;  ///< the other members with the role

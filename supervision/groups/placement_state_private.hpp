@@ -30,8 +30,9 @@ struct placement_state {
   std::uint64_t generation = 0;  ///< of two nodes that run a singleton, the higher one keeps it
   std::uint32_t reach = 0;  ///< for a singleton: the nodes that this one reaches, including itself
   bool lacks_holder = false;  ///< it reaches no node that runs the singleton
-  bool is_divided = false;  ///< it has given up waiting for agreement, and has seen none since
+  bool is_divided = false;  ///< it has given up waiting for agreement, and none has lasted since
 
+  bool keeps_any() const noexcept { return keeps_many || !kept.empty(); }
   bool operator==(const placement_state&) const = default;
 };
 

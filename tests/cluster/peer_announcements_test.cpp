@@ -143,10 +143,22 @@ TEST_CASE_FIXTURE(two_peers, "an announcement affects only the groups that have 
 }
 
 TEST_CASE_FIXTURE(two_peers, "a drain waits for the peers that are up") {
-  peers.on_drain_known(first_peer);
+  peers.on_drain_known(first_peer, peers.drain_step());
   CHECK_FALSE(peers.is_drain_known());
   peers.on_status(second_peer, opinion::suspect, "first");
   CHECK(peers.is_drain_known());
   peers.reset_drain();
   CHECK_FALSE(peers.is_drain_known());
+}
+
+TEST_CASE_FIXTURE(two_peers, "suspect peers must hear too that a drained node has released keys") {
+  const std::uint64_t before = peers.drain_step();
+  peers.on_status(second_peer, opinion::suspect, "first");
+  peers.on_keys_released();
+  peers.on_drain_known(first_peer, peers.drain_step());
+  peers.on_drain_known(second_peer, before);
+  CHECK_FALSE(peers.is_drain_known());
+  SUBCASE("it answers") { peers.on_drain_known(second_peer, peers.drain_step()); }
+  SUBCASE("it is lost") { peers.on_status(second_peer, opinion::unreachable, "first"); }
+  CHECK(peers.is_drain_known());
 }

@@ -22,6 +22,7 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <numeric>
 #include <optional>
 #include <set>
 #include <string>
@@ -40,6 +41,12 @@ inline constexpr std::array all_kinds{replicas, plain_keys, durable_keys, plain_
                                       durable_singleton};
 inline constexpr std::array group_ids{"workers", "carts", "accounts", "leader", "keeper"};
 inline bool is_singleton(kind of) { return of >= plain_singleton; }
+
+inline std::vector<int> numbers_below(int end) {
+  std::vector<int> all(static_cast<std::size_t>(end));
+  std::iota(all.begin(), all.end(), 0);
+  return all;
+}
 
 /// What an actor does after it has handled a message.
 enum class habit : std::uint8_t {
@@ -93,6 +100,7 @@ struct options {
   std::size_t nodes = 4;  ///< node 0 lacks the groups' role
   std::set<std::size_t> optional{};
   millis stopping{0};  ///< how long that hook of a plain actor takes
+  bool has_only_plain_keys = false;  ///< other groups make a node's stop slower
   /// Adds to a node's tree, after the groups.
   std::function<void(testing::simulated_node&, children&)> add{};
 };
@@ -367,11 +375,15 @@ inline void cluster_of_groups::build(testing::simulated_node& node, children& to
     return place{this, of, static_cast<std::uint32_t>(node.index()), source};
   };
   const auto spec = [](kind of) { return group_spec{.id = group_ids.at(of), .role = "host"}; };
-  refs[node.index()] = {top.replicas<plain_worker>(spec(replicas), at(replicas)),
-                        top.keyed<plain_worker>(spec(plain_keys), at(plain_keys)),
-                        top.keyed<durable_worker>(spec(durable_keys), at(durable_keys)),
-                        top.single<plain_worker>(spec(plain_singleton), at(plain_singleton)),
-                        top.single<durable_worker>(spec(durable_singleton), at(durable_singleton))};
+  if (settings.has_only_plain_keys)
+    refs[node.index()][plain_keys] = top.keyed<plain_worker>(spec(plain_keys), at(plain_keys));
+  else
+    refs[node.index()] = {
+        top.replicas<plain_worker>(spec(replicas), at(replicas)),
+        top.keyed<plain_worker>(spec(plain_keys), at(plain_keys)),
+        top.keyed<durable_worker>(spec(durable_keys), at(durable_keys)),
+        top.single<plain_worker>(spec(plain_singleton), at(plain_singleton)),
+        top.single<durable_worker>(spec(durable_singleton), at(durable_singleton))};
   askers_[node.index()] = top.add<asker>("asker", this, node.index());
   if (settings.add) settings.add(node, top);
 }

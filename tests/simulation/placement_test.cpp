@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Where keys and singletons run, one event at a time. placement_chaos_test.cpp combines the events.
+// Where keys and singletons run, one event at a time. hand_over_test.cpp has the moves of plain
+// keys, and placement_chaos_test.cpp combines the events.
 #include "placed_groups.hpp"
 
 #include <numeric>
@@ -10,12 +11,6 @@ namespace {
 
 constexpr int sender = 7;
 
-std::vector<int> numbers_below(int end) {
-  std::vector<int> all(static_cast<std::size_t>(end));
-  std::iota(all.begin(), all.end(), 0);
-  return all;
-}
-
 /// Nodes 0 and 2 use the keys five times a second. Returns how many requests each key has got.
 int use_steadily(cluster_of_groups& c, const std::vector<std::string>& keys, millis time) {
   int count = 0;
@@ -24,32 +19,6 @@ int use_steadily(cluster_of_groups& c, const std::vector<std::string>& keys, mil
       for (const std::size_t from : {0U, 2U}) c.begin(from, plain_keys, {key});
   return count;
 }
-
-struct kept_request {
-  static constexpr std::string_view name = "test.kept_request";
-  std::string id;
-  int polls = 0;  ///< before the answer; the actor goes on polling afterwards
-  static constexpr auto key = &kept_request::id;
-  using reply = receipt;
-};
-class slot_keeper : public actor<kept_request> {
- public:
-  slot_keeper(ref<slow_answer> source, std::uint32_t node)
-      : source_(std::move(source)), node_(node) {}
-  void on(const kept_request& x, reply_slot<receipt> slot) { poll(x.polls, std::move(slot)); }
-
- private:
-  void poll(int left, reply_slot<receipt> slot) {
-    if (left == 0) slot.answer(receipt{.node = node_});
-    ask(source_, slow_answer{}, 30s)
-        .then([this, left, kept = std::move(slot)](const result<done>&) mutable {
-          poll(left - 1, std::move(kept));
-        });
-  }
-
-  const ref<slow_answer> source_;
-  const std::uint32_t node_;
-};
 
 class greeter : public actor<next_poll> {
  public:
@@ -188,140 +157,6 @@ TEST_CASE("a plain key keeps its instance while its node is unready or paused, o
   c.run.end(3, testing::crash::killed);
   c.run.start(3);
   for (const std::string& key : keys) CHECK(c.ask(3, plain_keys, {key}).value().count == count + 1);
-}
-
-TEST_CASE("a moving key finishes its job and its `stopping` before its successor starts") {
-  cluster_of_groups c{{.nodes = 5, .optional = {4}, .stopping = 500ms}};
-  c.start();
-  c.run.start(4);
-  c.run.advance(1s);
-  const auto keys = c.keys_on(4, plain_keys, 2);
-  c.run.shut_down(4);
-  c.run.advance(3s);
-  const outcome& long_job = c.begin(0, plain_keys, {.id = keys[0], .takes_ms = 20'000});
-  c.run.advance(100ms);
-  c.run.start(4);
-  c.run.advance(1s);
-  const outcome& later = c.begin(0, plain_keys, {keys[0]});
-  CHECK(c.ask(0, plain_keys, {keys[1]}, 100ms).value().node == 4);
-  CHECK(c.await(long_job).value().node != 4);
-  CHECK(c.await(later).value().node == 4);
-  CHECK_FALSE(c.has_overlap(plain_keys));
-}
-
-TEST_CASE("a key that is never idle moves within 10 s") {
-  for (const habit then : {habit::polls, habit::polls_in_handler, habit::chats}) {
-    CAPTURE(then);
-    cluster_of_groups c{{}};
-    c.start();
-    const auto keys = c.keys_on(3, plain_keys, 6);
-    c.run.end(3, testing::crash::killed);
-    c.run.advance(1s);
-    for (std::size_t i = 0; i < keys.size(); ++i)
-      REQUIRE(c.ask(0, plain_keys, {.id = keys[i], .then = then, .partner = keys[i ^ 1U]}));
-    c.run.start(3);
-    c.run.advance(10s);
-    for (const std::string& key : keys) {
-      for (std::size_t from = 0; from < 4; ++from)
-        CHECK(c.ask(from, plain_keys, {key}, 100ms).value().node == 3);
-      CHECK(c.running(plain_keys, key) == 1);
-    }
-    CHECK(c.failed_chats == 0);
-  }
-}
-
-TEST_CASE("a moving key is called back by an actor on another node") {
-  cluster_of_groups c{{}};
-  c.start();
-  const std::string key = c.keys_on(1, plain_keys, 1)[0], partner = c.keys_on(2, plain_keys, 1)[0];
-  REQUIRE(c.ask(0, plain_keys, {.id = key, .then = habit::relays, .partner = partner}));
-  c.drain(1);
-  c.run.advance(1s);
-  CHECK(c.ask(0, plain_keys, {key}, 100ms).value().node != 1);
-  CHECK(c.failed_chats == 0);
-  CHECK_FALSE(c.has_overlap(plain_keys));
-}
-
-TEST_CASE("a request in a reply slot delays a move until it is answered, and no longer") {
-  ref<kept_request> keepers;
-  cluster_of_groups c{{.add = [&keepers](testing::simulated_node& n, children& top) {
-    const ref<slow_answer> source = top.add<slow_source>("polled");
-    const ref<kept_request> group = top.keyed<slot_keeper>(
-        group_spec{.id = "keepers", .role = "host"}, source, static_cast<std::uint32_t>(n.index()));
-    if (n.index() == 0) keepers = group;
-  }}};
-  c.start();
-  const std::string key = c.keys_on(1, plain_keys, 1)[0];
-  auto slow = c.run[0].run().begin_ask(keepers, kept_request{key, 12}, 300s);
-  c.run.advance(100ms);
-  c.drain(1);
-  c.run.advance(14s);
-  REQUIRE(slow.answered());
-  CHECK(slow.take().value().node == 1);
-  auto later = c.run[0].run().begin_ask(keepers, kept_request{key}, 200ms);
-  c.run.advance(300ms);
-  CHECK(later.take().value().node != 1);
-  keepers = {};
-}
-
-TEST_CASE("a key and a singleton can call each other in `stopping`") {
-  cluster_of_groups c{{}};
-  c.start();
-  const std::uint32_t host = c.host_of(plain_singleton);
-  c.called_key = c.keys_on(host, plain_keys, 1)[0];
-  c.calls_in_stopping = {{plain_keys, true}, {plain_singleton, true}};
-  c.run.shut_down(host);
-  c.run.advance(2s);
-  CHECK_FALSE(c.run[host].running());
-  CHECK(c.failed_chats == 0);
-}
-
-TEST_CASE("a key has one instance when its node is undrained and drained again during its stop") {
-  cluster_of_groups c{{.stopping = 500ms}};
-  c.start();
-  const std::string key = c.keys_on(1, plain_keys, 1)[0];
-  for (const bool is_drained : {true, false, true}) {
-    c.drain(1, is_drained);
-    c.run.advance(100ms);
-    c.send(0, plain_keys, {key, sender, 0, 1'000});
-  }
-  c.run.advance(5s);
-  CHECK(c.handled(sender).size() == 3);
-  CHECK_FALSE(c.has_overlap(plain_keys));
-}
-
-TEST_CASE("a key has one instance when all its hosts are drained") {
-  cluster_of_groups c{{}};
-  c.start();
-  const auto use_all = [&c](const std::string& prefix) {
-    for (int i = 0; i < 6; ++i)
-      for (const std::size_t from : {1U, 2U, 3U})
-        CHECK(c.ask(from, plain_keys, {prefix + std::to_string(i)}));
-  };
-  for (const std::size_t node : {1U, 2U, 3U}) {
-    c.drain(node);
-    use_all("old");
-  }
-  use_all("new");
-  c.drain(2, false);
-  use_all("new");
-  CHECK_FALSE(c.has_overlap(plain_keys));
-}
-
-TEST_CASE("a stopping sender gives its waiting messages to the key's old actor") {
-  cluster_of_groups c{{}};
-  c.start();
-  const std::string key = c.keys_on(1, plain_keys, 1)[0];
-  c.send(0, plain_keys, {key, sender, 0, 4'000});
-  c.drain(1);
-  c.run.advance(100ms);
-  c.send(0, plain_keys, {key, sender, 1});
-  c.run.shut_down(0);
-  c.run.advance(500ms);
-  CHECK_FALSE(c.run[0].running());
-  c.run.advance(5s);
-  CHECK(c.handled(sender) == numbers_below(2));
-  CHECK_FALSE(c.has_overlap(plain_keys));
 }
 
 TEST_CASE("second instances serve a node with a broken link, and end when it is repaired") {

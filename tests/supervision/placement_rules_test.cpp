@@ -88,7 +88,24 @@ TEST_CASE("a member that keeps restarting does not prolong a disagreement") {
   CHECK(n.rules.may_release());
   CHECK(n.rules.state().is_divided);
   n.agree();
+  CHECK(n.rules.state().is_divided);  // the next restart may end this agreement at once
+  CHECK(n.rules.needs_time());
+  n.pass(200);
   CHECK_FALSE(n.rules.state().is_divided);
+  CHECK_FALSE(n.rules.needs_time());
+}
+
+TEST_CASE("divided members act after 1 s, however often their view changes") {
+  placed_node n{placement_kind::plain_keys, hosts({"a", "b"})};
+  n.agree();
+  n.view.members[1].state.is_divided = true;
+  for (int restart = 0; restart < 10; ++restart) {
+    ++n.view.members[1].epoch;
+    n.update();
+    CHECK_FALSE(n.rules.may_release());
+    n.pass(100);
+  }
+  CHECK(n.rules.may_release());
 }
 
 TEST_CASE("only the keys that move wait for a member that disagrees, and only for a time") {
