@@ -728,7 +728,8 @@ bool group_hosts::has_left() const noexcept { return others_->left; }
 
 void group_hosts::limit_drain(std::chrono::milliseconds time) {
   detail::core& home = detail::core_of(home_);
-  detail::context_of(home).drain_ends_at = home.clock.now() + time.count();
+  // The last fifth is for the requests that have been accepted.
+  detail::context_of(home).late_requests_until = home.clock.now() + (time - time / 5).count();
 }
 
 result<void> group_hosts::leave(std::chrono::milliseconds deadline) {

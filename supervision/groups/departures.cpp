@@ -11,8 +11,7 @@ namespace coppice::detail {
 
 namespace {
 
-/// For a handler that is still running when the actor's `shutdown` time has passed, and for the
-/// last requests that a stopping node accepts.
+/// For a handler that is still running when the actor's `shutdown` time has passed.
 constexpr tick last_handler_ms = 2'000;
 
 }  // namespace
@@ -96,9 +95,8 @@ bool keyed_group::departures::has_finished_work(const entry& e, departure& d) co
   return true;
 }
 
-/// Only for an actor that has finished its accepted work.
 bool keyed_group::departures::has_requests_to_finish(const entry& e, const departure& d) const {
-  return group_.cell_->now() < e.replies_due &&
+  return d.work && group_.cell_->now() < e.replies_due &&
          (!d.work->slot_requests.expired() || d.late_requests.use_count() > 1);
 }
 
@@ -119,8 +117,8 @@ bool keyed_group::departures::accepts_late_request(const std::string& key) const
   if (found == group_.all_.end() || found->second.leaving) return false;
   const entry& e = found->second;
   if (has_ended(e) || (is_overdue(d) && !has_requests_to_finish(e, d))) return false;
-  if (const tick end = context_of(*group_.cell_).drain_ends_at;
-      end != 0 && group_.cell_->now() >= end - last_handler_ms)
+  if (const tick end = context_of(*group_.cell_).late_requests_until;
+      end != 0 && group_.cell_->now() >= end)
     return false;
   return e.actor->type().is_interleaved ||
          (d.work ? d.work->now >= accepted_work::stage::continuations : group_.is_idle(e));

@@ -101,8 +101,9 @@ class node_context final : public core::extension {
   reachable_nodes reachable;
   /// When a group first delayed its stop to finish its messages. Later groups share that time.
   std::atomic<tick> finishing_since{0};
-  /// When a stopping node ends its drain, and stops its actors. Zero: the node is not stopping.
-  std::atomic<tick> drain_ends_at{0};
+  /// On a stopping node, departing actors get no requests after this time. Zero: it is not
+  /// stopping.
+  std::atomic<tick> late_requests_until{0};
   /// The singletons that a drain is handing over. Plain keys stop after them.
   std::atomic<std::uint32_t> departing_singletons{0};
   fault_switches rules;
