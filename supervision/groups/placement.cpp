@@ -92,11 +92,14 @@ void placement::pass_time(tick now) {
   age_ += passed;
   if (!knows_hosts_) return;
   const bool has_suspect = std::ranges::any_of(view_.members, &placement_member::is_suspect);
-  const tick factor = has_suspect ? patience_factor_for_suspects : 1;
-  stalled_for_ += passed / factor;
-  // Its limit is twice as high, so both end at the same time while a member is suspect.
-  disagreed_for_ += is_agreed() ? -passed * longest_disagreement_ms / lasting_agreement_ms
-                                : std::min(passed, 2 * passed / factor);
+  const tick counted = has_suspect ? passed / patience_factor_for_suspects : passed;
+  stalled_for_ += counted;
+  if (is_agreed()) {
+    disagreed_for_ -= passed * longest_disagreement_ms / lasting_agreement_ms;
+  } else {
+    // While a member is suspect, this reaches its limit together with `stalled_for_`.
+    disagreed_for_ += has_suspect ? counted * longest_disagreement_ms / patience_ms : passed;
+  }
   disagreed_for_ = std::clamp<tick>(disagreed_for_, 0, longest_disagreement_ms);
   unsealed_for_ = state().is_sealed ? 0 : unsealed_for_ + passed;
   vacant_for_ += state().lacks_holder ? passed : 0;
@@ -156,7 +159,7 @@ void placement::follow_agreement() {
   placement_state& own = self().state;
   if (const std::uint64_t digest = digest_of(view_.members); digest != digest_) {
     digest_ = digest;
-    if (std::exchange(own.is_sealed, false)) unsealed_for_ = 0;
+    own.is_sealed = false;
     agreeing_ = sealed_ = 0;
     stalled_for_ = 0;
     acts_alone_ = false;
