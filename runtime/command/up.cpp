@@ -208,7 +208,9 @@ int shell::run() {
     if (processes_[i].listening >= 0 || processes_[i].ends_with_nodes)
       launcher_.starts_on_demand(i);
     if (processes_[i].listening >= 0)
-      children_[i].heart = std::make_unique<pulse>(processes_[i].socket);
+      children_[i].heart = std::make_unique<pulse>(processes_[i].socket, [this, i] {
+        return pulse::has_busy_thread(children_[i].number());
+      });
   }
   launcher_.begin(clock::now());
   carry_out();
@@ -269,8 +271,10 @@ void shell::feel_pulses(clock::time_point now) {
     if (!c.heart || !c.group || now < c.look_at) continue;
     c.look_at = now + pulse::poll_interval;
     if (c.heart->beats(now)) continue;
-    out_.put(c.lines.line(c.heart->is_frozen() ? "has been frozen for 2 s; killing it"
-                                               : "has not answered for 10 s; killing it"));
+    const auto frozen = c.heart->frozen_for();
+    out_.put(c.lines.line(frozen ? "has been frozen for " + std::to_string(frozen->count()) +
+                                       " s; killing it"
+                                 : "has not answered for 10 s; killing it"));
     c.group->kill(now);
     c.heart->begin(now);
   }

@@ -15,9 +15,8 @@ listed_process read_process(const std::filesystem::path& directory) {
   const std::size_t open = text.find('('), close = text.rfind(')');
   if (close == std::string::npos || open > close) return {};
   listed_process process{.name = text.substr(open + 1, close - open - 1)};
-  char state = 0;
-  std::istringstream{text.substr(0, open) + text.substr(close + 1)} >> process.id >> state >>
-      process.parent;
+  std::istringstream{text.substr(0, open) + text.substr(close + 1)} >> process.id >>
+      process.state >> process.parent;
   return process;
 }
 

@@ -11,6 +11,7 @@ struct listed_process {
   int id = 0;  ///< 0: it has ended
   int parent = 0;
   std::string name{};
+  char state = 0;  ///< as in `ps`
 };
 
 /// Reads a directory such as `/proc/self`.

@@ -11,9 +11,11 @@
 #include <signal.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <filesystem>
+#include <functional>
 #include <iostream>
 #include <string>
 #include <thread>
@@ -173,6 +175,35 @@ TEST_CASE("a store that does not answer for ten seconds is taken for hanging") {
   p.begin(now);
   CHECK(p.beats(now += 60s));
   ::close(*listening);
+}
+
+TEST_CASE("a store without heartbeats is frozen after one second only if no thread of it is busy") {
+  const tools::folder f;
+  const std::string socket = f.path + "/a-socket";
+  const coppice::unique_fd listening{coppice::store::listen_at(socket).value()};
+  const auto time_to_restart = [&socket](const std::function<bool()>& is_busy) {
+    coppice::command::pulse p{socket, is_busy};
+    coppice::command::pulse::time_point now{};
+    p.begin(now);
+    p.on_heartbeat();
+    while (p.beats(now += 200ms)) continue;
+    return now.time_since_epoch();
+  };
+  int looks = 0;
+  CHECK(time_to_restart([] { return false; }) == 1s);
+  CHECK(time_to_restart([] { return true; }) == 2s);
+  CHECK(time_to_restart([&looks] { return ++looks % 2 == 0; }) == 2s);
+}
+
+TEST_CASE("a running process has a busy thread, and a stopped one has none") {
+  CHECK(coppice::command::pulse::has_busy_thread(::getpid()));
+  const pid_t child = ::fork();
+  REQUIRE(child >= 0);
+  if (child == 0) ::_exit(::raise(SIGSTOP));
+  CHECK(::waitpid(child, nullptr, WUNTRACED) == child);
+  CHECK_FALSE(coppice::command::pulse::has_busy_thread(child));
+  ::kill(child, SIGKILL);
+  CHECK(::waitpid(child, nullptr, 0) == child);
 }
 
 TEST_CASE("the store process creates its directory, reports to systemd and logs a deleted file") {

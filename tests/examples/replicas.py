@@ -186,7 +186,7 @@ def from_a_file() -> None:
         with cluster.loaded():
             state = json.loads(next((cluster.folder / "run").glob("*.state")).read_text())
             os.kill(state["store"]["pid"], signal.SIGSTOP)
-            eventually(lambda: shows(cluster.log(), "has been frozen for 2 s"))
+            eventually(lambda: shows(cluster.log(), "has been frozen for 1 s"))
         cluster.coppice("store", "backup", "all.db")
         cluster.up.stop()
         require([cluster.format_of(name) for name in ("all.db", "test.db")] == [1, 2], "wrong formats")
