@@ -62,9 +62,15 @@ restarted() { coppice tree node-1:/auction/api >step.txt && grep -q 'running .*r
 until_so restarted || fail "the actor was not restarted"
 head -n 1 step.txt | tr -s ' ' | show
 
-say "4. A node is killed. The others take over its auctions and queues until it is back."
+say "4. A node is killed, and another hangs. The others take over their auctions and queues meanwhile."
 run coppice chaos --seed 1 --for 1s --faults kill --node node-2 --recovery "${limit}s" --gap "${limit}s" \
   --probe "curl -fsS -m 5 http://127.0.0.1:$door/auctions/vase"
+head -n 1 step.txt | sed 's/^ *[0-9.]* s//' | show
+for owner in 0 1 2; do
+  ! coppice tree "node-$owner:/auction/auctions" | grep -q vase || break
+done
+run coppice chaos --seed 1 --for 1s --faults pause --node "node-$owner" --recovery "${limit}s" --gap "${limit}s" \
+  --probe "curl -fsS -m 5 http://127.0.0.1:$((door + (owner + 1) % 3))/auctions/vase"
 head -n 1 step.txt | sed 's/^ *[0-9.]* s//' | show
 if [ "${COPPICE_SERVERS:-}" = replicated ]; then
   leader=$(coppice status | sed -n 's/^store member \(.\) .*: leader.*/\1/p')

@@ -69,12 +69,15 @@ TEST_CASE("an outage lasts from the start of a failed probe to the end of a succ
   const outage_meter::time_point zero{};
   meter.record(zero, zero + 3s, true);
   CHECK(meter.longest() == 0s);
+  CHECK(meter.longest_wait() == 3s);
   meter.record(zero + 4s, zero + 5s, false);
   CHECK(meter.longest() == 1s);
   CHECK_FALSE(meter.passes_since(zero));
   meter.reset();
+  CHECK(meter.longest_wait() == 0s);
   meter.record(zero + 6s, zero + 7s, true);
   CHECK(meter.longest() == 3s);
+  CHECK(meter.longest_wait() == 3s);
   CHECK(meter.passes_since(zero + 6s));
   CHECK_FALSE(meter.passes_since(zero + 7s));
 }

@@ -39,6 +39,7 @@ def sound_service() -> None:
         require("allow_faults is on" in cluster.coppice("status"), "status does not show the setting")
         output = count_under_chaos(cluster, "kill,pause,cut,restart,actor,store", 6, code=0)
         require(output.count("recovered after") == 6, output)
+        require(re.search(r"pause node-.*; the longest wait was \d", output), output)
         # `up` delays the restart of a node that has run for less than a second, and says so.
         restarted = r"node-0 *\| (is started again, as requested|exit code 75: .*; again in)"
         for effect in (r"node-. *\| killed by SIGKILL", r"the store *\| killed by SIGKILL",

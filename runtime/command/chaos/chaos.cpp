@@ -27,6 +27,9 @@ std::string time_since(steady_clock::time_point then) {
   return duration_text(std::chrono::duration_cast<milliseconds>(steady_clock::now() - then));
 }
 
+/// Such a fault delays requests instead of failing them.
+bool is_silent(const fault& f) { return f.lasts.count() > 0; }
+
 /// Functions that return a string return why the run has failed; empty if it goes on.
 class chaos_run {
  public:
@@ -137,6 +140,8 @@ std::string chaos_run::play(const plan_step& step) {
   if (why.empty() && probe_) {
     if (const milliseconds outage = probe_->read().outages.longest(); outage.count() > 0)
       text += "; the probe failed for " + duration_text(outage);
+    if (std::ranges::any_of(step.faults, is_silent))
+      text += "; the longest wait was " + duration_text(probe_->read().outages.longest_wait());
     why = why_abort();
     probe_->reset();
   }

@@ -15,6 +15,8 @@ class outage_meter {
   using duration = std::chrono::milliseconds;
 
   void record(time_point started, time_point ended, bool passed) {
+    longest_wait_ = std::max(longest_wait_,
+                             std::chrono::ceil<duration>(ended - failing_since_.value_or(started)));
     if (!passed && !failing_since_) failing_since_ = started;
     if (failing_since_)
       longest_ = std::max(longest_, std::chrono::ceil<duration>(ended - *failing_since_));
@@ -29,11 +31,13 @@ class outage_meter {
   }
   /// The longest outage since the last `reset`, including one that has not ended.
   duration longest() const noexcept { return longest_; }
-  void reset() noexcept { longest_ = {}; }
+  /// Like `longest`, but a successful run counts too: how long a caller would have waited.
+  duration longest_wait() const noexcept { return longest_wait_; }
+  void reset() noexcept { longest_ = longest_wait_ = {}; }
 
  private:
   std::optional<time_point> failing_since_, passed_at_;
-  duration longest_{0};
+  duration longest_{0}, longest_wait_{0};
 };
 
 }  // namespace coppice::command::chaos
