@@ -190,7 +190,11 @@ void partition::read_next() {
   else key = number ? engine_.where(*number) : engine_.with_gaps();
   if (key.empty()) return;
   reads_.begin_read(retried);
-  look({std::move(key)}, [this](const store::record& found) { have_read(found); });
+  look({key}, [this, key](const store::record& found) {
+    if (!found.value.empty()) return have_read(found);
+    // Another owner may just have deleted the row. The next read follows a version check.
+    look({key}, [this](const store::record& again) { have_read(again); });
+  });
 }
 
 void partition::look(store::look what, std::function<void(const store::record&)> then) {
