@@ -62,7 +62,7 @@ batch(wire certificates links poller tls)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
       cluster_log group_hosts mode_overrides optional_peers permissions phi store_agreement
-      clock_rules outcomes crash_rules dial_failures peer_announcements)
+      clock_rules outcomes crash_rules dial_failures peer_announcements bypass_rules)
 batch(cluster cluster configuration liveness_suspended members silent supervisor_calls attacks
       crowds channel_threads)
 

@@ -90,6 +90,9 @@ void cell::on_control(control_node& c) {
     case control::give_back:
       if (s != cell_state::ended) give_back();
       break;
+    case control::recall:
+      if (alive && type_->proxy) type_->proxy->control(object_, c);
+      break;
     case control::refuse_cycles:
       if (alive) refuse_cycles();
       break;

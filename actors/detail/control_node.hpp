@@ -33,6 +33,7 @@ enum class control : std::uint8_t {
   call,  ///< see posted_call.hpp
   tail,  ///< see actor_tail_private.hpp
   escalate,  ///< an owned child has used up its restarts
+  recall,  ///< to a proxy: the group `from` takes back its requests that another node can serve
 };
 
 enum class report_kind : std::uint8_t {

@@ -231,6 +231,9 @@ class answer_sink {
   virtual bool sends_again(const request& lost) const noexcept;
   /// Null: no group has sent it on.
   virtual const call_mark* mark() const noexcept;
+  /// `group` bypasses the node that has the request. True: the caller must now fail the request as
+  /// lost, and this sink will take it back.
+  virtual bool begin_recall(const request& in_flight, const cell& group) noexcept;
 
  protected:
   ~answer_sink() = default;

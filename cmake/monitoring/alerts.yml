@@ -38,6 +38,15 @@ groups:
           summary: "Node {{ $labels.member }} of {{ $labels.job }} is unreachable for {{ $value }} of its peers."
           runbook_url: docs/operating/alerts.md#coppicepeerunreachable
 
+      - alert: CoppicePeerBypassed
+        expr: count by (job, member) (avg_over_time(coppice_member_bypassed[2m]) > 0.5)
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Node {{ $labels.member }} of {{ $labels.job }} is bypassed by {{ $value }} of its peers."
+          runbook_url: docs/operating/alerts.md#coppicepeerbypassed
+
       - alert: CoppiceNodeNotReady
         expr: coppice_ready == 0
         for: 5m

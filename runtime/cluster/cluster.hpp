@@ -42,6 +42,8 @@ struct member {
   bool session = false;  ///< events can be sent there now, if only into a buffer
   std::uint64_t buffered_bytes = 0;  ///< sent, or waiting to be, and not confirmed
   bool absent = false;  ///< beyond its range's `min` and not running, which is normal
+  bool bypassed = false;  ///< groups route around it, because it is not responding
+  std::uint64_t bypasses = 0;  ///< how often that has begun
 };
 
 /// Tells an actor, see `cluster::follow`: first what is thought of each node, then each change.

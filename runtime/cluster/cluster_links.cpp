@@ -64,6 +64,7 @@ void cluster_shell::on_bytes(wire::link& from, std::span<const std::byte> bytes)
     detail::liveness_actions todo;
     liveness_->heard(p.index, at, todo);
     p.silent = {};
+    p.session->on_received(bytes.size(), c->reader.is_partway());
     {
       std::lock_guard lock{p.guard};
       p.heard = at;

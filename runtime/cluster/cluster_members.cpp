@@ -51,6 +51,7 @@ std::vector<member> cluster_shell::members() const {
     const auto buffered = x.session->buffered();
     m.session = buffered.has_value();
     m.buffered_bytes = buffered.value_or(0);
+    if (hosts_) hosts_->describe_bypass(x.index, m);
     all.push_back(std::move(m));
   }
   return all;

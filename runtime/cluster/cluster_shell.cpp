@@ -125,7 +125,10 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   context.nodes = options_.nodes.size();
   context.node = options_.node;
   followers_.emplace(members(), carrier_ != nullptr);
-  hosts_.emplace(home, options_, *actors_);
+  std::vector<std::shared_ptr<wire::peer_session>> sessions;
+  sessions.reserve(peers_.size());
+  for (const auto& p : peers_) sessions.push_back(p->session);
+  hosts_.emplace(home, options_, *actors_, std::move(sessions));
   if (options_.nodes.size() > 1) follow(hosts_->follower());
   modes_.emplace(home, options_, *actors_);
   follow(modes_->follower());
@@ -210,6 +213,7 @@ void cluster_shell::on_time() {
     part_by = part_by_;
   }
   log_.time(at);
+  hosts_->on_network_time(at);
   for (const auto& p : peers_) {
     p->machine->start(at);
     if (const auto next = p->machine->next(); next && *next <= at) p->machine->time(at);

@@ -6,15 +6,15 @@
 #include <coppice/runtime/cluster/channel_registry_private.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/cluster/drain_board_private.hpp>
+#include <coppice/runtime/cluster/group_hosts_access_private.hpp>
 #include <coppice/runtime/cluster/peer_announcements_private.hpp>
+#include <coppice/runtime/cluster/peer_probes_private.hpp>
 #include <coppice/runtime/cluster/start_failures_private.hpp>
-#include <coppice/runtime/wire/counterpart_private.hpp>
 #include <coppice/supervision/groups/detail/messages_missed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/group_hold_private.hpp>
 #include <coppice/supervision/groups/group_members_private.hpp>
 
-#include <atomic>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -26,13 +26,16 @@ using namespace std::chrono_literals;
 
 namespace {
 
-/// The interval at which the node's readiness is checked. Changes are announced.
-constexpr auto readiness_poll_interval = 100ms;
+/// The interval at which the node's readiness is checked, and its peers are probed.
+constexpr std::chrono::milliseconds poll_interval{detail::bypass_rules::poll_ms};
 /// Announcements are repeated in case one was lost.
 constexpr auto period = 1s;
 
 /// How long a starting node waits for a silent peer before it uses its store.
 constexpr auto proposal_timeout = 3s;
+
+/// How long a key's second owner may need to finish its work, once the nodes agree again.
+constexpr detail::tick shared_keys_ms = 1'000;
 
 /// The encoded size of a hash in `placement_state::kept`.
 constexpr std::size_t max_hash_bytes = 5;
@@ -55,68 +58,6 @@ detail::group_kind kind_of(const detail::group_opened& g) {
 
 }  // namespace
 
-/// The actor's access to the cluster, for as long as the cluster exists.
-struct group_hosts::others {
-  struct node {
-    std::string name;
-    bool near;  ///< in the same zone
-    bool optional;
-  };
-
-  std::vector<std::string> names() const {
-    std::vector<std::string> all;
-    all.reserve(nodes.size());
-    for (const node& each : nodes) all.push_back(each.name);
-    return all;
-  }
-  ref<> at(const std::string& place) {
-    std::lock_guard lock{guard};
-    if (!actors) return {};
-    const auto x = actors->address(place);
-    return x ? detail_ref::make<ref<>>(x->get()) : ref<>{};
-  }
-  /// Rises with each session.
-  std::uint32_t session_with(const std::string& name) {
-    std::lock_guard lock{guard};
-    const wire::counterpart* const there = actors ? actors->peer(name) : nullptr;
-    if (!there) return 0;
-    std::lock_guard peer_lock{there->guard};
-    return there->actor_sessions;
-  }
-  /// The last attempt to connect has failed.
-  bool is_unreachable(const std::string& name) {
-    std::lock_guard lock{guard};
-    const wire::counterpart* const there = actors ? actors->peer(name) : nullptr;
-    return !there || there->now().unreachable;
-  }
-  bool is_ready() {
-    std::lock_guard lock{guard};
-    return !starved.exchange(false) && (!actors || !ready || ready());
-  }
-  bool reaches_store() {
-    std::lock_guard lock{guard};
-    return !actors || !store || store->is_reachable();
-  }
-  void decide(bool admitted, const std::string& cluster_store) {
-    std::lock_guard lock{guard};
-    if (actors && store) store->decide(admitted, cluster_store);
-  }
-
-  std::vector<node> nodes;  ///< in the config's order
-  std::string self;
-  std::size_t message_bytes = 0;
-  std::atomic<bool> leaving{false}, left{false}, starved{false};
-  std::atomic<bool> runs_any{false};  ///< replicas of a group
-  std::mutex guard;
-  wire::exchange* actors = nullptr;
-  std::function<bool()> ready;
-  local_store* store = nullptr;
-  std::set<std::string> served_queues, served_groups;
-  detail::catalog_announcement catalog{detail::catalog_announcement::phase::unknown};
-  std::vector<detail::catalog_peer> catalog_peers;
-  std::atomic<bool> met_earlier_release{false};
-};
-
 class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
                    poll_due, leave_all, look_at_all, store_reached, detail::singleton_start,
@@ -124,8 +65,11 @@ class group_hosts::teller final
                    detail::channel_opened, detail::group_wanted, detail::group_placed,
                    announcement_due> {
  public:
-  explicit teller(std::shared_ptr<others> all)
-      : others_(std::move(all)), agreement_(others_->nodes.size()), has_store_(!others_->store) {
+  teller(std::shared_ptr<others> all, detail::bypass_rules bypass)
+      : others_(std::move(all)),
+        agreement_(others_->nodes.size()),
+        has_store_(!others_->store),
+        probes_(*this, *cell_, std::move(bypass), probe_ports()) {
     for (std::size_t i = 0; i < peers_.size(); ++i)
       if (others_->nodes[i].optional) agreement_.mark_optional(i);
   }
@@ -209,6 +153,9 @@ class group_hosts::teller final
     if (!from) return;
     detail::context_of(*cell_).reachable.set(m.node,
                                              detail::peer_announcements::is_reachable(m.to));
+    if (!detail::peer_announcements::is_reachable(m.to) ||
+        m.incarnation != peers_.incarnation(*from))
+      probes_.forget(*from);
     if (const auto missed = peers_.on_status(*from, m.to, m.incarnation))
       report_missed_messages(*missed);
     if (m.to == opinion::up && !groups_.empty()) tell_node(*from, own());
@@ -230,8 +177,10 @@ class group_hosts::teller final
     agreement_.hear(*from, std::exchange(h.store, {}));
     hosting_heard heard{agreement_.announcement(), !peers_.has_announced(*from), !groups_.empty()};
     note_release(h);
+    probes_.rules().on_announcement(*from, h.holds_bypass);
     const auto change = peers_.on_announcement(*from, std::move(h));
     apply_agreement();
+    if (change.is_any() && follow_bypasses()) tell_others();
     if (change.is_any()) {
       for (auto& [path, g] : groups_) {
         g.is_outdated |= change.affects(path, g.channel != nullptr);
@@ -244,6 +193,8 @@ class group_hosts::teller final
   }
   void on(const updates_due&) { update_groups(); }
   void on(const poll_due&) {
+    probes_.poll();
+    const bool has_bypass_news = follow_bypasses();
     update_groups();  // in case the mailbox had no room for `updates_due`
     const bool ready = is_ready();
     agreement_.observe(others_->reaches_store(), cell_->home().time());
@@ -256,7 +207,7 @@ class group_hosts::teller final
     if (changed) tell_groups();
     const std::uint32_t stalled = detail::context_of(*cell_).stalls.own;
     const bool has_news = std::exchange(stalled_shards_, stalled) != stalled || changed;
-    if (has_news || ++polls_ % (period / readiness_poll_interval) == 0) tell_others();
+    if (has_news || has_bypass_news || ++polls_ % (period / poll_interval) == 0) tell_others();
     tell_those_who_wait();
   }
 
@@ -299,8 +250,9 @@ class group_hosts::teller final
     const auto last = std::make_shared<collected>(std::move(slot));
     for (const auto& [path, g] : groups_)
       ask(g.who, detail::get_group_state{}, period)
-          .then([this, last, group = path](const result<detail::group_state>& state) {
-            if (state) last->all.groups.push_back({group, *state, peers_.places_of(group)});
+          .then([this, last, group = path,
+                 avoids = g.avoids()](const result<detail::group_state>& state) {
+            if (state) last->all.groups.push_back({group, *state, peers_.places_of(group, avoids)});
           });
   }
 
@@ -309,6 +261,10 @@ class group_hosts::teller final
     bool needs_ready_node() const noexcept { return durable || !singleton; }
     /// False for a feed or a channel.
     bool is_placed() const noexcept { return detail_ref::get(who)->type().forwards; }
+    std::optional<detail::bypass_level> avoids() const noexcept {
+      if (kind == detail::group_kind::replicas) return detail::bypass_level::replicas;
+      return durable ? std::optional{detail::bypass_level::durable} : std::nullopt;
+    }
 
     detail::group_ref who;
     std::uint32_t copies = 0;
@@ -348,6 +304,41 @@ class group_hosts::teller final
     detail::group_finding last{};
   };
 
+  detail::peer_probes::ports probe_ports() {
+    return {.names = others_->names(),
+            .now = [this] { return others_->now(); },
+            .network_ran_at = [this] { return others_->network_ran_at.load(); },
+            .sample = [this](std::size_t peer) { return others_->sample(peer); },
+            .registry_of = [this](std::size_t peer) { return registry_of(peer); },
+            .on_change = [this](std::size_t peer) { on_bypass_changed(peer); }};
+  }
+  void on_bypass_changed(std::size_t peer) {
+    const detail::bypass_level level = probes_.rules().level(peer);
+    others::bypass_record& record = others_->bypasses[peer];
+    if (!record.is_on.exchange(level != detail::bypass_level::none) && record.is_on) ++record.count;
+    peers_.on_bypass(peer, level);
+    update_bypassing_groups();
+    if (!std::exchange(is_announcement_due_, true)) send(self(), announcement_due{});
+  }
+  void update_bypassing_groups() {
+    for (auto& [path, g] : groups_) g.is_outdated |= g.avoids().has_value();
+    schedule_updates();
+  }
+  /// Returns true if the peers have to be told.
+  bool follow_bypasses() {
+    detail::node_context& context = detail::context_of(*cell_);
+    if (context.has_lost_conflicts.exchange(false) || probes_.rules().has_missing_peer() ||
+        peers_.has_silent_peer())
+      shares_keys_until_ = cell_->now() + shared_keys_ms;
+    const bool shares_keys = cell_->now() < shares_keys_until_;
+    context.may_have_two_owners = shares_keys || peers_.has_peer_that_shares_keys();
+    // A node of an earlier release would not take over the partitions that this one gives up.
+    const bool is_bypassed = probes_.rules().bypasses_self() && !peers_.has_peer_that_only_hashes();
+    const bool has_changed = std::exchange(bypasses_self_, is_bypassed) != is_bypassed;
+    if (has_changed) update_bypassing_groups();
+    return std::exchange(shares_keys_, shares_keys) != shares_keys || has_changed;
+  }
+
   /// The router of a `cluster::group` has another path than the group that it calls.
   std::string group_path(const std::string& own_path) const {
     const auto found = client_routers_.find(own_path);
@@ -366,7 +357,7 @@ class group_hosts::teller final
     hosted& added = groups_[path] = std::move(g);
     publish_served();
     watch(added.who);
-    if (groups_.size() == 1) send_every("again", readiness_poll_interval, poll_due{});
+    if (groups_.size() == 1) send_every("again", poll_interval, poll_due{});
     tell_others();
     tell(added);
     tell_those_who_wait();
@@ -488,6 +479,8 @@ class group_hosts::teller final
   hosting own() const {
     hosting all{others_->self, {}, others_->leaving, ready_, agreement_.announcement()};
     all.has_placements = true;
+    all.shares_keys = shares_keys_;
+    all.bypasses_self = bypasses_self_;
     for (const auto& [path, g] : groups_) {
       if (g.copies > 0 && !lacks_store(g))
         all.groups.push_back({path, g.copies, g.failures.rank(), g.queue, g.max_copies, g.kind});
@@ -517,18 +510,20 @@ class group_hosts::teller final
   }
   void tell_node(std::size_t peer, hosting all, bool proposes = false) {
     const std::string& name = others_->nodes[peer].name;
-    const ref<> there = others_->at(name + ":/coppice.groups");
+    const ref<> there = registry_of(peer);
     if (!there) return;
+    all.holds_bypass = probes_.rules().is_held(peer);
     const bool leaving = all.leaving;
     auto gaps = announce_gaps(name, all);
     ask(detail_ref::make<ref<hosting>>(detail_ref::get(there)), std::move(all),
         proposes ? proposal_timeout : period)
         .then([this, peer, leaving, proposes, announced = std::move(gaps),
-               registration = registration_,
+               registration = registration_, asked_at = others_->now(),
                drain_step = peers_.drain_step()](const result<hosting_heard>& heard) {
           for (const auto& [to, count] : announced)
             if (heard) to->confirm(count);
           confirm(peer, registration, heard);
+          if (heard) probes_.rules().on_round_trip(peer, others_->now() - asked_at);
           if (heard) agreement_.hear(peer, heard->store);
           if (proposes) agreement_.settle(peer);
           apply_agreement();
@@ -548,6 +543,9 @@ class group_hosts::teller final
 
   ref<> address_on(const std::string& node, const std::string& path) const {
     return others_->at(node + ':' + path);
+  }
+  ref<> registry_of(std::size_t peer) const {
+    return address_on(others_->nodes[peer].name, "/coppice.groups");
   }
   void tell_channel(const hosted& g) const {
     detail::group_peers places;
@@ -577,6 +575,7 @@ class group_hosts::teller final
          .is_withdrawn = g.copies > 0 && lacks_store(g),
          .is_drained = others_->leaving,
          .is_ready = ready_ && (!g.durable || hold_ == detail::group_hold::none),
+         .bypass = bypasses_self_ ? detail::bypass_level::durable : detail::bypass_level::none,
          .rank = g.failures.rank()});
     for (detail::placement_member& m : peers_.members_of(path)) {
       if (m.has_role) {
@@ -659,6 +658,9 @@ class group_hosts::teller final
   bool has_store_;  ///< groups that need the store can work on this node
   detail::group_hold hold_ = detail::group_hold::none;
   detail::peer_announcements peers_{others_->names()};
+  detail::peer_probes probes_;
+  bool shares_keys_ = false, bypasses_self_ = false;  ///< as announced
+  detail::tick shares_keys_until_ = 0;
   std::map<std::string, hosted> groups_;  ///< of this node, by path
   std::map<std::string, reply_slot<done>> new_channels_;  ///< until they have met the peers
   std::map<std::string, client> clients_;  ///< by the group's path
@@ -676,7 +678,8 @@ class group_hosts::teller final
   std::vector<reply_slot<done>> left_;  ///< of the callers that wait until this node has left
 };
 
-group_hosts::group_hosts(system& home, const cluster_options& options, wire::exchange& actors)
+group_hosts::group_hosts(system& home, const cluster_options& options, wire::exchange& actors,
+                         std::vector<std::shared_ptr<wire::peer_session>> sessions)
     : home_(home), others_(std::make_shared<others>()) {
   const auto own = std::find_if(options.nodes.begin(), options.nodes.end(),
                                 [&](const auto& e) { return e.name == options.node; });
@@ -685,9 +688,16 @@ group_hosts::group_hosts(system& home, const cluster_options& options, wire::exc
   others_->actors = &actors;
   others_->ready = options.ready;
   others_->store = options.store;
-  for (const auto& e : options.nodes)
-    if (e.name != options.node) others_->nodes.push_back({e.name, e.zone == own->zone, e.optional});
-  follower_ = home.spawn<teller>({.id = "coppice.groups", .capacity = 60'000}, others_);
+  others_->clock = options.now;
+  for (const auto& e : options.nodes) {
+    if (e.name == options.node) continue;
+    others_->nodes.push_back(
+        {e.name, e.zone == own->zone, e.optional, std::move(sessions[others_->nodes.size()])});
+    others_->bypasses.emplace_back();
+  }
+  follower_ = home.spawn<teller>(
+      {.id = "coppice.groups", .capacity = 60'000}, others_,
+      detail::bypass_rules{options.liveness, options.limits.ack_every.count(), sessions.size()});
 }
 
 group_hosts::~group_hosts() {
@@ -696,6 +706,15 @@ group_hosts::~group_hosts() {
 }
 
 void group_hosts::starved() noexcept { others_->starved = true; }
+
+void group_hosts::on_network_time(std::chrono::steady_clock::time_point now) noexcept {
+  others_->network_ran_at = others::in_ticks(now);
+}
+
+void group_hosts::describe_bypass(std::size_t peer, member& to) const noexcept {
+  to.bypassed = others_->bypasses[peer].is_on;
+  to.bypasses = others_->bypasses[peer].count;
+}
 
 void group_hosts::propose_store(std::string id) {
   detail_ref::get(follower_)->send(new detail::event_node<store_reached>({std::move(id)}));

@@ -7,6 +7,7 @@
 #include <coppice/runtime/cluster/group_client_private.hpp>
 #include <coppice/runtime/cluster/hosting_private.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
+#include <coppice/runtime/wire/peer_session_private.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 
 #include <chrono>
@@ -48,13 +49,19 @@ class group_hosts {
     using reply = answer;
   };
 
-  group_hosts(system& home, const cluster_options& options, wire::exchange& actors);
+  /// `sessions`: one for each peer, in the order of `options.nodes`.
+  group_hosts(system& home, const cluster_options& options, wire::exchange& actors,
+              std::vector<std::shared_ptr<wire::peer_session>> sessions);
   ~group_hosts();
 
   /// Subscribes to changes of the peers' status.
   const ref<member_changed>& follower() const noexcept { return follower_; }
   /// This node was starved of CPU time: prefer other nodes for a short while.
   void starved() noexcept;
+  /// The thread that reads the links is running. `now` is by `cluster_options::now`.
+  void on_network_time(std::chrono::steady_clock::time_point now) noexcept;
+  /// Fills in whether that peer is bypassed.
+  void describe_bypass(std::size_t peer, member& to) const noexcept;
   /// The node has reached the store with this identity; see `store_agreement`.
   void propose_store(std::string id);
   /// The ids of the queues that this node or a running peer serves, and of an older peer's groups.

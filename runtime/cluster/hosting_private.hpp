@@ -56,6 +56,9 @@ struct hosting {
   std::uint32_t stalled_shards = 0;  ///< see `shard_stalls`
   bool has_placements = false;  ///< false up to release 0.7
   std::vector<group_placement> placements{};
+  bool shares_keys = false;  ///< see `node_context::may_have_two_owners`
+  bool bypasses_self = false;  ///< see `bypass_rules`
+  bool holds_bypass = false;  ///< of the receiver; see `bypass_rules::is_held`
   static constexpr auto priority = detail::never_shed;
   using reply = hosting_heard;
 
@@ -69,6 +72,7 @@ struct group_view {
     std::uint32_t copies = 0;
     coppice::opinion opinion = coppice::opinion::unknown;
     bool leaving = false, ready = true;
+    bool is_bypassed = false;  ///< by this group
   };
   std::string path;
   detail::group_state here;

@@ -37,6 +37,7 @@ bool peer_announcements::interruption::has_gap(const std::string& path,
 bool peer_announcements::change::affects(const std::string& path, bool is_channel) const {
   return (has_returned && is_channel) || now.leaving != before.leaving ||
          now.ready != before.ready || now.stalled_shards != before.stalled_shards ||
+         now.bypasses_self != before.bypasses_self ||
          announced_group(now, path) != announced_group(before, path) ||
          only_hashes(now) != only_hashes(before) ||
          announced_placement(now, path) != announced_placement(before, path);
@@ -61,6 +62,7 @@ peer_announcements::peer_announcements(const std::vector<std::string>& names) {
 std::optional<peer_announcements::interruption> peer_announcements::on_status(
     std::size_t from, opinion now, std::string incarnation) {
   peer& p = peers_[from];
+  p.is_silent = now == opinion::suspect || (now == opinion::unreachable && p.is_silent);
   const bool was_reachable = is_reachable(std::exchange(p.status, now));
   const bool is_same_process = p.incarnation == incarnation;
   p.incarnation = std::move(incarnation);
@@ -113,6 +115,14 @@ std::optional<std::size_t> peer_announcements::find(const std::string& name) con
   return static_cast<std::size_t>(found - peers_.begin());
 }
 
+bool peer_announcements::has_silent_peer() const {
+  return std::ranges::any_of(peers_, &peer::is_silent);
+}
+
+bool peer_announcements::has_peer_that_shares_keys() const {
+  return std::ranges::any_of(peers_, [](const peer& p) { return p.said.shares_keys; });
+}
+
 bool peer_announcements::is_drain_known() const {
   return std::ranges::all_of(peers_, [this](const peer& p) {
     return p.knows_drain ||
@@ -137,11 +147,13 @@ bool peer_announcements::knows_all_groups(const name_test& is_unreachable) const
 
 // ---- groups -------------------------------------------------------------------------------------
 
-std::vector<group_view::place> peer_announcements::places_of(const std::string& path) const {
+std::vector<group_view::place> peer_announcements::places_of(
+    const std::string& path, std::optional<bypass_level> avoids) const {
   std::vector<group_view::place> all;
   for (const peer& p : peers_)
     if (const std::uint32_t copies = announced_group(p.said, path).copies)
-      all.push_back({p.name, copies, p.status, p.said.leaving, p.said.ready});
+      all.push_back({p.name, copies, p.status, p.said.leaving, p.said.ready,
+                     avoids && p.effective_bypass() >= *avoids});
   return all;
 }
 
@@ -173,6 +185,7 @@ std::vector<placement_member> peer_announcements::members_of(const std::string& 
                    .is_drained = p.said.leaving,
                    .is_ready = p.said.ready,
                    .is_suspect = p.status != opinion::up,
+                   .bypass = p.effective_bypass(),
                    .rank = hosted.rank,
                    .state = placed.state});
   }

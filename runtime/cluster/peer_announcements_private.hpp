@@ -69,6 +69,7 @@ class peer_announcements {
   /// rises with each session.
   std::optional<interruption> on_reply(std::size_t from, std::uint64_t registration,
                                        std::uint32_t session, const hosting_heard& reply);
+  void on_bypass(std::size_t of, bypass_level level) { peers_[of].bypass = level; }
   void on_lost_reply(std::size_t from) { peers_[from].has_lost_reply = true; }
   /// The peer has an announcement of this node's drain, which was sent at that `drain_step`.
   void on_drain_known(std::size_t from, std::uint64_t step) {
@@ -86,6 +87,9 @@ class peer_announcements {
   const std::string& incarnation(std::size_t of) const { return peers_[of].incarnation; }
   bool is_up(std::size_t which) const { return peers_[which].status == opinion::up; }
   bool has_announced(std::size_t which) const { return !peers_[which].said.node.empty(); }
+  /// Whether a peer is suspect, or unreachable without having refused a connection.
+  bool has_silent_peer() const;
+  bool has_peer_that_shares_keys() const;
   /// Whether all peers that may send to this node know of the last step of its drain.
   bool is_drain_known() const;
   /// Whether each reachable peer has confirmed `registration`, and has announced its own groups.
@@ -93,7 +97,9 @@ class peer_announcements {
   /// Whether each reachable peer has announced its groups, or has replied that it has none.
   bool knows_all_groups(const name_test& is_unreachable) const;
 
-  std::vector<group_view::place> places_of(const std::string& path) const;
+  /// `avoids`: the lowest level of a bypass that applies to the group.
+  std::vector<group_view::place> places_of(const std::string& path,
+                                           std::optional<bypass_level> avoids = {}) const;
   /// `needs_ready` is false for a plain singleton. That keeps its lease on a node that is not
   /// ready, so requests must go there.
   std::vector<route> routes_to(const std::string& path, bool needs_ready) const;
@@ -133,6 +139,12 @@ class peer_announcements {
     bool announces = false;  ///< by the same reply
     bool has_lost_reply = false;  ///< a later one, which may have had `was_unknown`
     bool knows_drain = false;
+    bool is_silent = false;
+    bypass_level bypass = bypass_level::none;  ///< by this node's own probes
+
+    bypass_level effective_bypass() const {
+      return said.bypasses_self ? bypass_level::durable : bypass;
+    }
   };
 
   std::vector<peer> peers_;

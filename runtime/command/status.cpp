@@ -63,8 +63,10 @@ std::vector<answer> ask_all(const cluster_config& config, const std::vector<node
 
 std::string opinions_text(const node_row& row) {
   std::string text;
-  for (const auto& [name, opinion] : row.opinions)
+  for (const auto& [name, opinion] : row.opinions) {
     if (opinion != "absent") text += (text.empty() ? "" : ", ") + name + ' ' + opinion;
+    if (std::ranges::find(row.bypassed, name) != row.bypassed.end()) text += " (bypassed)";
+  }
   return text.empty() ? "-" : text;
 }
 
@@ -201,6 +203,8 @@ result<node_row> read_members(std::string_view text) {
     row.dead_letters = body.at("dead_letters").to_number<std::uint64_t>();
     for (const auto& member : body.at("members").as_array()) {
       row.opinions.emplace_back(as_text(member.at("name")), as_text(member.at("opinion")));
+      if (member.as_object().contains("bypassed"))
+        row.bypassed.push_back(row.opinions.back().first);
       const auto* life = member.as_object().if_contains("incarnation");
       row.lives.push_back(life ? as_text(*life) : std::string{});
       if (const auto* roles = member.as_object().if_contains("roles");

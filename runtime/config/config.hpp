@@ -127,6 +127,8 @@ struct liveness_config {
   std::uint32_t indirect_probes = liveness_options{}.indirect_probes;
   std::chrono::milliseconds indirect_most = liveness_options{}.indirect_limit;
   bool memory_keeper = false;
+  std::chrono::milliseconds bypass_after = liveness_options{}.bypass_after;
+  std::chrono::milliseconds bypass_busy_after = liveness_options{}.bypass_busy_after;
 
   bool operator==(const liveness_config&) const = default;
 };

@@ -71,6 +71,10 @@ result<void> validate(const liveness_options& o) {
   if (auto wrong =
           out_of_range("doubt_for", o.doubt_for, o.heartbeat, minute, "at least a heartbeat"))
     return *wrong;
+  if (auto wrong = out_of_range("bypass_after", o.bypass_after, milliseconds{0}, hour))
+    return *wrong;
+  if (auto wrong = out_of_range("bypass_busy_after", o.bypass_busy_after, milliseconds{0}, hour))
+    return *wrong;
   // Written so that what is no number is refused as well.
   if (!(o.phi_threshold >= least_phi && o.phi_threshold <= most_phi))
     return error{errc::invalid,

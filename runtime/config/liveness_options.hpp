@@ -59,6 +59,14 @@ struct liveness_options {
   /// for its peers, which may have given it up meanwhile, to be connected and heard again.
   std::chrono::milliseconds doubt_for{2'000};
 
+  /// While requests wait for a peer, the node probes it. If a silent peer leaves a probe unanswered
+  /// for this long, durable groups and queues route around it; replicas do after two thirds of it.
+  /// Default 600 ms; 0 (never) to 1 h. It grows in proportion to a `suspect_after` above 1 s.
+  std::chrono::milliseconds bypass_after{600};
+
+  /// The same for a peer that still acknowledges data, as with stuck workers. Default 2 s.
+  std::chrono::milliseconds bypass_busy_after{2'000};
+
   bool operator==(const liveness_options&) const = default;
 };
 

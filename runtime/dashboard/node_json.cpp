@@ -178,6 +178,7 @@ std::string summary_json(const summary_parts& parts) {
     if (m.at("name") != node.at("node"))
       peers.push_back(json::object{{"name", m.at("name")},
                                    {"opinion", m.at("opinion")},
+                                   {"bypassed", m.as_object().contains("bypassed")},
                                    {"why", m.at("why")},
                                    {"since_ms", m.at("since_ms")}});
   body["members"] = std::move(peers);

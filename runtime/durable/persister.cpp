@@ -3,6 +3,7 @@
 #include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 
+#include <coppice/runtime/durable/commit_gaps_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/key_lookahead_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
@@ -109,7 +110,9 @@ void persister::advance() {
   switch (commits_.next(!unsent_.empty())) {
     case commit_state::action::wait: return;
     case commit_state::action::check: return start_commit(false);
-    case commit_state::action::write: return start_commit(true);
+    case commit_state::action::write:
+      if (!yields_to_other_owner()) start_commit(true);
+      return;
     case commit_state::action::release: break;
   }
   const bool was_congested = commits_.is_congested();
@@ -117,6 +120,21 @@ void persister::advance() {
   if (was_congested) update_input();
   unsent_.release_all();
   if (idle_wait* const waiter = std::exchange(until_idle_, nullptr)) here_.complete(*waiter);
+}
+
+bool persister::yields_to_other_owner() {
+  if (!context_.may_have_two_owners.load(std::memory_order_relaxed) ||
+      !context_.rules.yield_to_other_owner) [[likely]] {
+    gaps_.reset();
+    return false;
+  }
+  // A partition scans its rows when it opens.
+  if (!gaps_) gaps_ = std::make_unique<commit_gaps>(is_partition_ ? 10 : 3, here_.now());
+  const tick delay = gaps_->delay_of_write(here_.now());
+  if (delay == 0) return false;
+  commits_.on_yield();
+  here_.expect(commit_, here_.now() + delay);
+  return true;
 }
 
 /// An inbox has one run of each sender in flight. If the first of a batch started a commit
@@ -221,6 +239,7 @@ void persister::on_store_reply() {
   if (outcome == commit_state::outcome::written) {
     std::swap(committed_, in_flight_value_);
     dedup_.commits.confirm();
+    if (gaps_) gaps_->on_written(sent_at_, here_.now());
     for (const store::piece& row : rows_.in_flight())
       registry_.registered.on_committed(row, place_->shard);
   }

@@ -49,7 +49,10 @@ void persister::resolve_last_commit(const commit_log* log, std::uint64_t version
   if (verdict == unknown) place_->abandon_sent(here_);
   place_->replay(here_);
   place_->returns_replay = place_->conflicts >= conflicts_before_rerouting;
-  if (place_->returns_replay) place_->conflicts = 0;
+  if (place_->returns_replay) {
+    place_->conflicts = 0;
+    context_.has_lost_conflicts = true;
+  }
   place_->sent = {};
   place_->log = {};
 }

@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/runtime/durable/commit_gaps_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/durable/replaced_process_private.hpp>
 #include <coppice/runtime/durable/request_kind_private.hpp>
@@ -262,6 +263,7 @@ void persister::end(deferred_output* x) {
   if (refusal_) [[unlikely]]
     return roll_back(x ? x->take_back() : nullptr, turn_, *refusal_);
   remember_outcome(x);
+  if (gaps_) gaps_->on_turn(here_.now() - turn_began_at_);
   if (turn_.by == trigger::start) sent_at_start_ = !turn_output_.empty();
   // Whole ticks are right on average. A coroutine's waits lie before its last slice.
   const tick began = std::max(turn_began_at_, this_worker.slice_began);

@@ -235,7 +235,7 @@ response api::implementation::members() {
   body["restarts"] = me.restarts;
   body["dead_letters"] = me.dead_letters;
   json::array all;
-  for (const member& m : node.members())
+  for (const member& m : node.members()) {
     all.push_back(json::object{{"name", m.name},
                                {"address", m.address},
                                {"zone", m.zone},
@@ -244,6 +244,8 @@ response api::implementation::members() {
                                {"why", to_utf8(m.why)},
                                {"incarnation", m.incarnation},
                                {"since_ms", m.since.count()}});
+    if (m.bypassed) all.back().as_object()["bypassed"] = true;
+  }
   body["members"] = std::move(all);
   body["missing"] = as_array(me.missing);
   if (!me.config_digest.empty())

@@ -147,6 +147,7 @@ struct member {
   std::string why{};  ///< the last change of opinion
   std::string incarnation{};  ///< empty: not known yet
   std::chrono::milliseconds since{0};  ///< that the opinion has been so
+  bool bypassed = false;
 };
 
 /// A group as this node has it; counts are of asks.
@@ -155,6 +156,7 @@ struct group_row {
     std::string node;
     std::uint32_t copies = 0;
     std::string state{};  ///< `up`, `suspect`, `not ready`, `draining`
+    bool bypassed = false;
   };
   std::string path;
   std::uint32_t copies = 0, running = 0;

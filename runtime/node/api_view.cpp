@@ -226,7 +226,7 @@ std::vector<http::member> api_view::members() {
   for (const coppice::member& m : of_.nodes->members())
     all.push_back({m.name, m.address, m.zone, m.roles,
                    std::string{m.absent ? "absent" : name(m.opinion)}, m.reason, m.incarnation,
-                   m.since});
+                   m.since, m.bypassed});
   return all;
 }
 
@@ -263,6 +263,10 @@ std::vector<metric> api_view::metrics() {
                   metric_type::gauge};
   metric silent{"coppice_member_silent_seconds", "Seconds since anything was received from a peer.",
                 metric_type::gauge};
+  metric bypassed{"coppice_member_bypassed",
+                  "1 while this node's groups route around a peer that is not responding.",
+                  metric_type::gauge};
+  metric bypasses{"coppice_member_bypasses_total", "How often this node has bypassed a peer."};
   metric absent{"coppice_member_absent",
                 "1 for each node beyond its range's min that is not running.", metric_type::gauge};
   for (const coppice::member& x : of_.nodes->members()) {
@@ -275,10 +279,14 @@ std::vector<metric> api_view::metrics() {
     buffered.samples.push_back({{{"member", x.name}}, static_cast<double>(x.buffered_bytes)});
     silent.samples.push_back(
         {{{"member", x.name}}, std::chrono::duration<double>(x.silent_for).count()});
+    bypassed.samples.push_back({{{"member", x.name}}, x.bypassed ? 1.0 : 0.0});
+    bypasses.samples.push_back({{{"member", x.name}}, static_cast<double>(x.bypasses)});
   }
   all.push_back(std::move(opinions));
   all.push_back(std::move(buffered));
   all.push_back(std::move(silent));
+  all.push_back(std::move(bypassed));
+  all.push_back(std::move(bypasses));
   if (!absent.samples.empty()) all.push_back(std::move(absent));
   append(cluster_shell_access::of(*of_.nodes).hosts().views(timeout), all);
   add_dependencies(all);
@@ -391,7 +399,8 @@ http::group_report api_view::groups() {
       row.places.push_back({p.node, p.copies,
                             p.leaving  ? "draining"
                             : !p.ready ? "not ready"
-                                       : std::string{name(p.opinion)}});
+                                       : std::string{name(p.opinion)},
+                            p.is_bypassed});
     row.sent_again = v.here.sent_again;
     row.last_asks = v.here.last.asks;
     row.last_slowest = v.here.last.slowest;

@@ -48,6 +48,8 @@ cluster_options cluster_part(const cluster_config& config, const std::string& no
   o.liveness.phi_threshold = config.liveness.phi_threshold;
   o.liveness.indirect_probes = config.liveness.indirect_probes;
   o.liveness.indirect_limit = config.liveness.indirect_most;
+  o.liveness.bypass_after = config.liveness.bypass_after;
+  o.liveness.bypass_busy_after = config.liveness.bypass_busy_after;
   o.liveness = fitted(o.liveness);
   for (const allow_rule& rule : config.allow)
     o.allow.push_back({rule.roles, rule.paths, rule.events});

@@ -508,18 +508,30 @@ void actor_session::close(std::string_view why) {
       [](const watch_table::watch& w) { w.watched->tell(control::unwatch, {}, w.watcher.get()); });
 }
 
-void actor_session::give_back(std::string_view why) {
+template <class F>
+void actor_session::give_back_if(F is_returned, std::string_view why) {
   std::vector<std::pair<std::uint32_t, request*>> lost;
   {
     std::lock_guard lock{mutex_};
     std::erase_if(pending_, [&](const auto& p) {
-      const detail::answer_sink* const sink = p.second->sink();
-      if (!sink || !sink->sends_again(*p.second)) return false;
+      detail::answer_sink* const sink = p.second->sink();
+      if (!sink || !is_returned(*sink, *p.second)) return false;
       lost.push_back(p);
       return true;
     });
   }
   give_up(std::move(lost), make_cause(std::string{why}));
+}
+
+void actor_session::give_back(std::string_view why) {
+  give_back_if([](detail::answer_sink& sink, const request& x) { return sink.sends_again(x); },
+               why);
+}
+
+void actor_session::recall(const cell& group, std::string_view why) {
+  give_back_if(
+      [&group](detail::answer_sink& sink, const request& x) { return sink.begin_recall(x, group); },
+      why);
 }
 
 void actor_session::time(tick now) {

@@ -65,6 +65,10 @@ class actor_session final : public detail::ref_port {
   void expect_ends(const cell& watcher, std::uint32_t incarnation, const cell& proxy);
   void expect_no_ends(const cell& watcher, const cell& proxy) noexcept;
 
+  /// Like `give_back`, but only for the requests of one group, which bypasses the peer.
+  void recall(const cell& group, std::string_view why);
+  std::size_t pending() const;
+
   std::uint32_t number() const noexcept { return number_; }
   bool takes_traces() const noexcept { return takes_traces_; }
   bool takes_runs() const noexcept { return takes_runs_; }
@@ -77,7 +81,6 @@ class actor_session final : public detail::ref_port {
   void give_back(std::string_view why);
   void unconfirmed(std::span<const std::byte> bytes);
   void time(tick now);
-  std::size_t pending() const;
   /// Decodes part of the backlog on a worker. False: the backlog is empty.
   bool decode_some();
 
@@ -126,6 +129,8 @@ class actor_session final : public detail::ref_port {
 
   /// The local actor with this handle; empty: none.
   cell_ptr exported(std::uint32_t handle) const;
+  template <class F>
+  void give_back_if(F is_returned, std::string_view why);
   void decode(lane on, std::span<const std::byte> bytes);
   bool handle(message_kind what, lane on, detail::reader& from);
   bool on_traced(lane on, detail::reader& from);

@@ -157,6 +157,8 @@ class frame_reader {
 
   /// What the peer did wrong; null if nothing.
   const char* failure() const noexcept { return failure_; }
+  /// Whether the last `feed` has ended inside a frame or a message.
+  bool is_partway() const noexcept { return !held_.empty() || (into_ && into_->held() > 0); }
 
  private:
   enum class stage : std::uint8_t { hello, ready, welcome, shut, open };

@@ -70,7 +70,9 @@ std::shared_ptr<session> peer_session::end() {
 peer_session::acknowledgement peer_session::acknowledged(const received& by_peer) {
   std::lock_guard lock{mutex_};
   if (!session_) return acknowledgement::taken;
+  const std::size_t before = session_->buffered();
   if (!session_->acknowledged(by_peer)) return acknowledgement::invalid;
+  acknowledged_bytes_ += before - session_->buffered();
   bool again = false;
   for (const auto on : {lane::user, lane::bulk}) {
     bool& wanted = wants_room_[static_cast<std::size_t>(on)];
@@ -144,6 +146,17 @@ std::optional<std::size_t> peer_session::buffered() const {
   std::lock_guard lock{mutex_};
   if (!session_) return std::nullopt;
   return session_->buffered();
+}
+
+link_progress peer_session::progress() const {
+  const std::uint64_t partway = received_partway_.load(std::memory_order_relaxed);
+  const std::lock_guard lock{mutex_};
+  return {.is_connected = link_ != nullptr,
+          .is_full = wants_room_[static_cast<std::size_t>(lane::user)],
+          .acknowledged = acknowledged_bytes_,
+          .unacknowledged = session_ ? session_->buffered() : 0,
+          .received = partway + received_whole_.load(std::memory_order_relaxed),
+          .received_partway = partway};
 }
 
 }  // namespace coppice::wire

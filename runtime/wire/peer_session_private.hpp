@@ -4,9 +4,11 @@
 #include <coppice/runtime/wire/association.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
 #include <coppice/runtime/wire/link.hpp>
+#include <coppice/runtime/wire/link_progress_private.hpp>
 #include <coppice/runtime/wire/session.hpp>
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -43,6 +45,10 @@ class peer_session : public std::enable_shared_from_this<peer_session> {
   /// How long the peer has acknowledged nothing while data is outstanding. `ran`: how long this
   /// node has run since the previous call.
   duration still_unconfirmed(duration ran);
+  /// `is_partway`: these bytes end inside a frame or a message.
+  void on_received(std::size_t bytes, bool is_partway) noexcept {
+    (is_partway ? received_partway_ : received_whole_).fetch_add(bytes, std::memory_order_relaxed);
+  }
 
   // ---- any thread ---------------------------------------------------------------------------
   /// A frame that is lost if no link carries the session.
@@ -54,6 +60,7 @@ class peer_session : public std::enable_shared_from_this<peer_session> {
   link_ptr link() const;
   /// Bytes that the peer has not acknowledged; empty: there is no session.
   std::optional<std::size_t> buffered() const;
+  link_progress progress() const;
 
  private:
   class session_outlet;
@@ -69,6 +76,8 @@ class peer_session : public std::enable_shared_from_this<peer_session> {
   bool owes_too_much_ = false;
   received confirmed_{};  ///< by the peer, at the last check
   duration unconfirmed_{0};
+  std::uint64_t acknowledged_bytes_ = 0;
+  std::atomic<std::uint64_t> received_whole_{0}, received_partway_{0};
 };
 
 }  // namespace coppice::wire

@@ -51,6 +51,11 @@ class proxy final : public proxy_base {
   void go_on() {
     if (node* x = take_held()) handle(x);
   }
+  /// Returns the waiting requests that their groups can send to another node.
+  void return_unsent(const std::string& why) {
+    if (node* x = take_held(); x && !taken_back(x, why)) hold(x);
+    cell_->tell(control::give_back);
+  }
 
   static detail::node_type distinct_from(detail::node_type record) {
     record.fingerprint = 0;
@@ -504,6 +509,12 @@ void proxy::control_from(control_node& c) {
       if (with_ && state_ == state::ready) send_signals();
       else if (with_) resolve();
       break;
+    case control::recall: {
+      const std::string why = "node " + at_->node + " is not responding";
+      if (with_) with_->recall(*other, why);
+      return_unsent(why);
+      break;
+    }
     default: break;
   }
 }
@@ -637,10 +648,7 @@ void proxy::hear(proxy_event& n) {
       signals_.clear();
       go_on();
       break;
-    case proxy_event::about::silent:
-      if (node* x = take_held(); x && !taken_back(x, n.text)) hold(x);
-      cell_->tell(control::give_back);
-      break;
+    case proxy_event::about::silent: return_unsent(n.text); break;
     case proxy_event::about::room:
       if (with_ && state_ == state::unknown && wants_target()) resolve();
       go_on();

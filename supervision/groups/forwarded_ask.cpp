@@ -16,6 +16,8 @@ namespace {
 
 /// A request is not retried after this many nodes were lost with it: it may have crashed them.
 constexpr std::uint32_t max_node_losses = 3;
+/// After this many, a request stays with a bypassed node: it may be what blocks the workers.
+constexpr std::uint32_t max_recalls = 2;
 
 /// Whether a retry elsewhere may succeed. Other failures would be the same everywhere. A key has
 /// only one actor: if that is unavailable, later requests must not overtake this one.
@@ -40,11 +42,16 @@ class forwarded_request final : public answer_sink {
         place_(place),
         twice_(twice),
         losses_(x.losses),
+        recalls_(x.recalls),
         came_back_(x.came_back),
         mark_(call_ ? &call_->mark() : x.what->mark()),
         asker_(x.what->redirect(this)),
         remote_(x.what->remote) {
-    ++ledger_->in_hand[place_];
+    const bool was_idle = ledger_->in_hand[place_]++ == 0;
+    if (!ledger_->history.empty()) {
+      sent_at_ = ledger_->group->now();
+      if (was_idle) ledger_->history[place_].on_busy(sent_at_);
+    }
     if (remote_) ++ledger_->for_others;
   }
   static void* operator new(std::size_t n) { return allocate(n); }
@@ -56,6 +63,10 @@ class forwarded_request final : public answer_sink {
         (x->status == errc::overloaded || x->status == errc::expired) && !x->may_have_run();
     ledger_->shed_at[place_].store(was_shed ? ledger_->group->now() + 1 : 0,
                                    std::memory_order_relaxed);
+    if (!ledger_->history.empty()) {
+      const tick now = ledger_->group->now();
+      ledger_->history[place_].on_reply(now - sent_at_, x->failed(), now);
+    }
     preserve_uncertainty(*x);
     call_.reset();  // the caller may ask again at once
     answer(x);
@@ -66,7 +77,7 @@ class forwarded_request final : public answer_sink {
   }
 
   bool takes_back(request* x, errc code, const cause_ptr& because) noexcept override {
-    const bool lost = x->stage == request_stage::lost && sends_again(*x);
+    const bool lost = !is_recalled_ && x->stage == request_stage::lost && sends_again(*x);
     // A refusal is never the final reply to a request that may have been executed. The exception is
     // a delivery, which returns to its queue. Sent again from here, one that a full backlog refuses
     // would block this node's later requests for the key, also those that work off that backlog.
@@ -78,7 +89,7 @@ class forwarded_request final : public answer_sink {
                        !is_refused_delivery(code));
     const bool unanswered =
         x->stage == request_stage::waiting || (twice_ && x->stage == request_stage::replayed);
-    if (!lost && (!unanswered || !open)) return false;
+    if (!lost && !is_recalled_ && (!unanswered || !open)) return false;
     // The quarantine deals with the cause of such a death, and this request may be innocent.
     if (const auto& screen = ledger_->group->home().screen;
         lost && screen && screen->explains_recent_death())
@@ -103,9 +114,9 @@ class forwarded_request final : public answer_sink {
                   " nodes were lost while the request was in flight there; it is not retried",
               {}, 0, because));
     } else {
-      if (came_back_ == moment{} && (lost || code == errc::unreachable))
+      if (came_back_ == moment{} && (lost || is_recalled_ || code == errc::unreachable))
         came_back_ = ledger_->group->home().time();
-      tell_group({x, losses_, came_back_, std::move(call_)});
+      tell_group({x, losses_, came_back_, std::move(call_), recalls_});
     }
     delete this;
     return true;
@@ -116,6 +127,13 @@ class forwarded_request final : public answer_sink {
                                  !context_of(*ledger_->group).rules.retry_only_idempotent));
   }
   const call_mark* mark() const noexcept override { return mark_; }
+  bool begin_recall(const request& in_flight, const cell& group) noexcept override {
+    if (&group != ledger_->group.get() || recalls_ == max_recalls || !sends_again(in_flight))
+      return false;
+    ++recalls_;
+    is_recalled_ = true;
+    return true;
+  }
 
  private:
   bool is_refused_delivery(errc code) const noexcept {
@@ -125,7 +143,7 @@ class forwarded_request final : public answer_sink {
   }
   /// A refusal says nothing about an earlier attempt whose outcome is unknown.
   void preserve_uncertainty(request& x) const noexcept {
-    if (x.may_have_run() || (losses_ == 0 && !(call_ && call_->is_uncertain()))) return;
+    if (x.may_have_run() || (losses_ + recalls_ == 0 && !(call_ && call_->is_uncertain()))) return;
     if (is_refused_delivery(x.status)) return;  // it must not use an attempt
     x.stage = request_stage::begun;
     if (x.status == errc::overloaded) x.status = errc::disconnected;
@@ -143,7 +161,9 @@ class forwarded_request final : public answer_sink {
   std::shared_ptr<pending_ask> call_;
   const std::size_t place_;
   const bool twice_;
-  std::uint32_t losses_;
+  bool is_recalled_ = false;
+  std::uint32_t losses_, recalls_;
+  tick sent_at_ = 0;
   moment came_back_;
   const call_mark* const mark_;
   const std::uintptr_t asker_;
@@ -155,7 +175,7 @@ class forwarded_request final : public answer_sink {
 const node_type group_news::type_record{&discard, nullptr, node_kind::control};
 
 void give_up(routed_request x, errc code, cause_ptr because) noexcept {
-  const bool uncertain = x.losses > 0 || (x.call && x.call->is_uncertain());
+  const bool uncertain = x.is_retry() || (x.call && x.call->is_uncertain());
   x.what->stage = uncertain ? request_stage::begun : request_stage::waiting;
   x.call.reset();
   answer_failed(x.what, uncertain && code != errc::timeout ? errc::disconnected : code,

@@ -3,6 +3,7 @@
 
 #include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/groups/pending_asks_private.hpp>
+#include <coppice/supervision/groups/reply_history_private.hpp>
 
 #include <atomic>
 #include <chrono>
@@ -19,8 +20,11 @@ using moment = std::chrono::steady_clock::time_point;
 
 /// State shared by a group and the requests that it has forwarded.
 struct group_ledger {
-  group_ledger(cell* x, std::uint32_t copies)
-      : group(x), in_hand(copies + max_nodes_per_group), shed_at(in_hand.size()) {}
+  group_ledger(cell* x, std::uint32_t copies, bool has_history = false)
+      : group(x),
+        in_hand(copies + max_nodes_per_group),
+        shed_at(in_hand.size()),
+        history(has_history ? in_hand.size() : 0) {}
 
   /// Records the reply to a request that had come back from a lost node.
   void record_failover(moment came_back) noexcept;
@@ -36,6 +40,7 @@ struct group_ledger {
   /// Likewise: when it last answered, if that was with a request that it had no time for; else
   /// zero.
   std::vector<std::atomic<tick>> shed_at;
+  std::vector<reply_history> history;  ///< likewise; only for replicas in a cluster
   std::atomic<std::uint32_t> for_others{0};  ///< how many requests in flight came from other nodes
   std::atomic<bool> awaited{false};  ///< the next reply must notify the group
 
@@ -51,6 +56,10 @@ struct routed_request {
   std::uint32_t losses = 0;  ///< nodes that were lost while it was in flight there
   moment came_back{};  ///< when it first returned from a lost node; zero: never
   std::shared_ptr<pending_ask> call{};  ///< only for a keyed request
+  std::uint32_t recalls = 0;  ///< nodes that were bypassed while it was in flight there
+
+  /// It has left a node that may have executed it.
+  bool is_retry() const noexcept { return losses > 0 || recalls > 0; }
 };
 
 /// Fails the request without further retries. If it may have been executed, `disconnected` replaces

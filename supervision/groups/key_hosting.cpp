@@ -111,9 +111,20 @@ void keyed_group::router::update_nodes(group_peers&& elsewhere) {
   if (!group_.limits_.alone && !rules().hands_over()) {
     // These move without waiting for a request.
     if (group_.limits_.always > 0 || hold_ == group_hold::held_back) list_departures();
-    scan_at_ = now() + (leaving_ ? 0 : passivation_delay);
+    if (group_.limits_.always == 0) scan_at_ = now() + (leaving_ ? 0 : passivation_delay);
+    // A partition's previous owner gets time to close it, unless it cannot.
+    else schedule_scan(leaving_ || rules().has_lost_host() ? 0 : passivation_delay);
   }
   on_placement();
+  for (const std::uint32_t partition : rules().closed_elsewhere())
+    if (partition < group_.limits_.always && group_.cell_->state() == cell_state::running)
+      group_.start_if_served(std::to_string(partition));
+}
+
+void keyed_group::router::on_partition_closed(const std::string& key) {
+  if (!rules().is_foreign(key, now())) return;
+  rules().on_partition_closed(static_cast<std::uint32_t>(number_in(key)));
+  placed_.publish();
 }
 
 void keyed_group::router::on_placement() {

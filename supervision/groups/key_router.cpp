@@ -216,12 +216,13 @@ bool keyed_group::router::send_to_old_actor(waiting_message& x, bool overtakes_e
 
 void keyed_group::router::came_back(routed_request&& x, std::size_t from_place) {
   x.call->is_with_group();
+  rounds_ = 0;  // the key's other requests may have waited for this one
   if (from_place != placement::here && x.call->found_unreachable())
     rules().avoid(static_cast<std::uint32_t>(from_place), now() + routing_backoff.most.count());
-  if (x.call->was_lost()) placed_.note_loss();
+  if (x.call->was_lost() && x.losses > 0) placed_.note_loss();
   // A node that was itself cut off loses all connections at once, and should wait until it knows
   // the state of its peers.
-  const bool at_once = x.call->was_lost() && x.losses == 1 && x.call->waiting() == 0;
+  const bool at_once = x.call->was_lost() && x.losses <= 1 && x.call->waiting() == 0;
   if (!at_once || !send(x)) wait(std::move(x));
 }
 

@@ -43,6 +43,7 @@ class keyed_group::router final : placement_shell::owner {
   void review_soon();
   /// `is_for_good`: false if it only has to get its lease again.
   void on_singleton_ended(bool is_for_good);
+  void on_partition_closed(const std::string& key);
   void on_lease_news(std::uint64_t term);
   void report_singleton_start(bool failed) const;
 

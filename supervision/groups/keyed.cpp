@@ -391,12 +391,15 @@ bool keyed_group::serves(const std::string& key) {
 void keyed_group::start_always_on() {
   at_home_.clear();
   for (std::uint32_t i = 0; i < limits_.always; ++i)
-    if (std::string key = std::to_string(i); serves(key)) {
-      at_home_.push_back(i);
-      const bool runs = all_.contains(key);
-      const entry* const e = find_or_make(std::move(key));
-      if (runs && e && !e->leaving) wake_(*e->actor);
-    }
+    if (start_if_served(std::to_string(i))) at_home_.push_back(i);
+}
+
+bool keyed_group::start_if_served(std::string key) {
+  if (!serves(key)) return false;
+  const bool runs = all_.contains(key);
+  const entry* const e = find_or_make(std::move(key));
+  if (runs && e && !e->leaving) wake_(*e->actor);
+  return true;
 }
 
 std::string keyed_group::any_key(const call_mark* mark) {
@@ -453,6 +456,8 @@ void keyed_group::child_report(control_node& report) {
     if (router_ && limits_.alone &&
         (e->leaving || report.reason.what() == exit_reason::kind::renewed))
       router_->on_singleton_ended(e->leaving);
+    if (router_ && limits_.always > 0 && !limits_.alone && e->leaving)
+      router_->on_partition_closed(*e->key);
     const bool is_back = limits_.always > 0 && serves(*e->key);  // the key has moved back
     if (e->leaving && e->buffered.empty() && !is_back) {
       forget(*e);

@@ -62,8 +62,34 @@ placement::placement(placement_kind kind, std::string id, placement_member self,
 void placement::on_view(placement_view view, tick now) {
   pass_time(now);
   view.members.front().state = std::move(self().state);
-  view_ = std::move(view);
+  std::swap(view_, view);
+  if (kind_ == placement_kind::durable_keys) compare_with(view);
   decide(now);
+}
+
+void placement::compare_with(const placement_view& before) {
+  has_lost_host_ = false;
+  closed_elsewhere_.clear();
+  // Both lists are sorted by node.
+  auto current = view_.members.begin();
+  for (const placement_member& old : std::span{before.members}.subspan(1)) {
+    while (current != view_.members.end() && current->node < old.node) ++current;
+    const bool is_gone = current == view_.members.end() || current->node != old.node;
+    if (is_host(old) && !is_degraded(old) &&
+        (is_gone || current->is_withdrawn || current->is_suspect || is_bypassed(*current)))
+      has_lost_host_ = true;
+    if (is_gone) continue;
+    const std::vector<std::uint8_t>& closed = current->state.closed;
+    for (std::uint32_t i = 0; i < closed.size(); ++i)
+      if (closed[i] != (i < old.state.closed.size() ? old.state.closed[i] : 0))
+        closed_elsewhere_.push_back(i);
+  }
+}
+
+void placement::on_partition_closed(std::uint32_t partition) {
+  std::vector<std::uint8_t>& closed = self().state.closed;
+  if (closed.size() <= partition) closed.resize(partition + 1);
+  ++closed[partition];
 }
 
 void placement::on_time(tick now) {
@@ -127,10 +153,18 @@ void placement::decide(tick now) {
   if (kind_ == placement_kind::plain_keys) follow_hand_over();
 }
 
+/// Actors without a store would lose their state, and a plain singleton has its lease.
+bool placement::is_bypassed(const placement_member& m) const noexcept {
+  if (kind_ == placement_kind::replicas) return m.node != here && m.bypass != bypass_level::none;
+  return m.bypass == bypass_level::durable &&
+         (kind_ == placement_kind::durable_keys || kind_ == placement_kind::durable_singleton);
+}
+
 bool placement::is_degraded(const placement_member& m) const noexcept {
   if (kind_ == placement_kind::plain_keys)
     return !hands_over() && m.node != here && (m.is_suspect || !m.is_ready);
-  return m.is_suspect || (!m.is_ready && kind_ != placement_kind::plain_singleton);
+  return m.is_suspect || is_bypassed(m) ||
+         (!m.is_ready && kind_ != placement_kind::plain_singleton);
 }
 
 void placement::list_candidates() {
@@ -218,6 +252,14 @@ bool placement::is_avoided(std::uint32_t node, tick now) const {
   return found != avoided_.end() && found->second > now;
 }
 
+bool placement::bypasses(std::uint32_t node) const {
+  const auto found = std::ranges::find(view_.members, node, &placement_member::node);
+  return found != view_.members.end() && is_bypassed(*found) &&
+         std::ranges::any_of(view_.members, [this](const placement_member& m) {
+           return is_host(m) && !is_degraded(m);
+         });
+}
+
 std::optional<std::uint32_t> placement::owner_of(std::string_view key, tick now) {
   if (!avoided_.empty() && (kind_ != placement_kind::plain_keys || !hands_over())) {
     std::erase_if(avoided_, [now](const auto& each) { return each.second <= now; });
@@ -295,7 +337,8 @@ placement::destination placement::route(std::string_view key, tick now) {
 
 bool placement::serves(std::string_view key, tick now) {
   if (is_singleton())
-    return state().claim == singleton_claim::waiting || state().claim == singleton_claim::running;
+    return state().claim == singleton_claim::waiting || state().claim == singleton_claim::running ||
+           is_substitute(now);
   return knows_hosts_ && is_host(self()) && owner_of(key, now) == here;
 }
 
@@ -303,7 +346,7 @@ bool placement::is_foreign(std::string_view key, tick now) {
   if (view_.is_held_back) return true;
   if (is_singleton())
     return state().claim == singleton_claim::releasing ||
-           (state().claim == singleton_claim::none && has_successor_);
+           (state().claim == singleton_claim::none && has_successor_ && !is_substitute(now));
   return has_successor_ && owner_of(key, now) != here;
 }
 

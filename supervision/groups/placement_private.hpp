@@ -74,6 +74,8 @@ class placement {
   void on_release_required(tick now);
   /// The singleton has no actor on this node any more.
   void on_released(tick now);
+  /// A partition's actor has ended here, and another node owns it.
+  void on_partition_closed(std::uint32_t partition);
 
   // ---- answers ----------------------------------------------------------------------------------
   /// Where a message of this node's own senders goes.
@@ -87,6 +89,13 @@ class placement {
   /// Whether the key's actor on this node has to end, once `may_release` holds.
   bool is_foreign(std::string_view key, tick now);
   bool may_release() const noexcept;
+  /// Whether this group routes around that node, and has another that can serve its requests.
+  bool bypasses(std::uint32_t node) const;
+  /// Whether the last view has taken a host's keys away without a drain.
+  bool has_lost_host() const noexcept { return has_lost_host_; }
+  /// The partitions that another node has closed since the previous view. Their owner has to read
+  /// them again.
+  const std::vector<std::uint32_t>& closed_elsewhere() const noexcept { return closed_elsewhere_; }
   /// Senders may have held many messages for one key, and release them together.
   bool expects_backlog(tick now) const noexcept;
 
@@ -122,11 +131,13 @@ class placement {
   }
   static bool hashes_higher(std::string_view key, const placement_member& a,
                             const placement_member& b);
+  bool is_bypassed(const placement_member& m) const noexcept;
   bool is_degraded(const placement_member& m) const noexcept;
   bool is_avoided(std::uint32_t node, tick now) const;
   destination without_owner() const;
 
   void pass_time(tick now);
+  void compare_with(const placement_view& before);
   void decide(tick now);
   void list_candidates();
   void follow_agreement();
@@ -143,6 +154,8 @@ class placement {
   void release_if_due(tick now);
   void claim_if_due(tick now);
   bool is_challenger() const;
+  bool is_holder_bypassed() const;
+  bool is_substitute(tick now);
   std::uint64_t next_generation() const;
   destination route_to_singleton(tick now);
 
@@ -152,7 +165,8 @@ class placement {
   tick seen_at_;
   tick age_ = 0;  ///< like all durations here, without this node's own pauses
   bool knows_hosts_ = false, has_successor_ = false;
-  bool is_outranked_ = false;
+  bool is_outranked_ = false, has_lost_host_ = false;
+  std::vector<std::uint32_t> closed_elsewhere_;
   std::vector<serving_node> candidates_;
   std::vector<std::uint32_t> candidate_nodes_;
   std::vector<bool> is_degraded_;  ///< of each candidate, unless it is also avoided

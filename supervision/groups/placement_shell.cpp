@@ -69,6 +69,9 @@ void placement_shell::update(std::shared_ptr<const group_members> members) {
   placement_view view = members_->view;
   if (!context_of(group_).rules.place_by_kind) view.has_met_peers = view.has_earlier_release = true;
   rules_.on_view(std::move(view), group_.now());
+  for (auto& [node, to] : hosts_)
+    if (!std::exchange(to.is_bypassed, rules_.bypasses(node)) && to.is_bypassed)
+      to.group->tell(control::recall, {}, &group_);
   publish();
 }
 

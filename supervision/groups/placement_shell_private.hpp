@@ -72,6 +72,7 @@ class placement_shell {
   struct host {
     cell_ptr group;
     bool is_used = false;  ///< since the last flush
+    bool is_bypassed = false;  ///< its requests have been recalled
     std::uint64_t survived = 0;  ///< losses
     std::unique_ptr<probe> open{};
   };

@@ -80,6 +80,17 @@ bool placement::is_challenger() const {
   });
 }
 
+bool placement::is_holder_bypassed() const {
+  const placement_member* const holder = find_holder();
+  return holder && hands_over() && bypasses(holder->node);
+}
+
+/// A substitute runs a durable singleton without claiming it, so a pause does not move it for good.
+bool placement::is_substitute(tick now) {
+  return state().claim == singleton_claim::none && is_host(self()) && is_holder_bypassed() &&
+         owner_of({}, now) == here;
+}
+
 void placement::follow_holder() {
   const placement_member* const holder = find_holder();
   const bool had_holder = !std::exchange(self().state.lacks_holder, knows_hosts_ && !holder);
@@ -143,14 +154,16 @@ placement::destination placement::route_to_singleton(tick now) {
   using enum destination::kind;
   const placement_member* const holder = find_holder();
   const bool is_durable = kind_ == placement_kind::durable_singleton;
-  if (holder) {
+  const bool is_holder_away = is_holder_bypassed();
+  if (holder && !is_holder_away) {
     if (holder->state.claim == singleton_claim::releasing) return {moving, holder->node};
     if (holder->node == here) return {send};
     if (!holder->is_drained && !is_avoided(holder->node, now)) return {send, holder->node};
   }
   if (is_last_resort() && !view_.is_held_back && (is_durable || !holder)) return {send};
   // The store lets any node serve a durable singleton, so its callers need not wait for a claim.
-  if (is_durable && !holder && (has_lost_holder_ || vacant_for_ >= patience_ms + settling_ms))
+  if (is_holder_away ||
+      (is_durable && !holder && (has_lost_holder_ || vacant_for_ >= patience_ms + settling_ms)))
     if (const auto owner = owner_of({}, now); owner && !is_avoided(*owner, now))
       if (*owner != here || is_host(self())) return {send, *owner};
   return without_owner();

@@ -18,6 +18,9 @@ enum class singleton_claim : std::uint8_t {
   releasing,  ///< it finishes its mailbox and stops, while new messages wait for its successor
 };
 
+/// The groups that route around a peer which is not responding. Each level includes the previous.
+enum class bypass_level : std::uint8_t { none, replicas, durable };
+
 /// A node's part in the placement of one group. Sent between nodes, so fields may only be appended.
 struct placement_state {
   /// Identifies the members by which the node routes. All that it has routed earlier has arrived.
@@ -31,6 +34,8 @@ struct placement_state {
   std::uint32_t reach = 0;  ///< for a singleton: the nodes that this one reaches, including itself
   bool lacks_holder = false;  ///< it reaches no node that runs the singleton
   bool is_divided = false;  ///< it has given up waiting for agreement, and none has lasted since
+  /// By partition of a queue, how often this node has closed it for its owner, modulo 256.
+  std::vector<std::uint8_t> closed{};
 
   bool keeps_any() const noexcept { return keeps_many || !kept.empty(); }
   bool operator==(const placement_state&) const = default;
@@ -46,6 +51,7 @@ struct placement_member {
   bool is_drained = false;
   bool is_ready = true;
   bool is_suspect = false;
+  bypass_level bypass = bypass_level::none;
   std::uint64_t rank = 0;  ///< see `start_failures`
   placement_state state{};  ///< ignored for this node
 };

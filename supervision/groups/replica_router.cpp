@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <optional>
 
 namespace coppice::detail {
 
@@ -27,7 +28,8 @@ std::uint32_t capacity_of(const group_peer& there) {
 group::router::router(group& of, const pool_setup& options)
     : group_(of),
       registry_(spawned(of.cell_->home(), "coppice.groups")),
-      ledger_(std::make_shared<group_ledger>(of.cell_, options.spec.max_copies)),
+      ledger_(std::make_shared<group_ledger>(of.cell_, options.spec.max_copies,
+                                             context_of(*of.cell_).nodes > 1)),
       in_hand_(options.spec.in_hand),
       max_copies_(options.spec.max_copies),
       replicas_(of, options),
@@ -70,6 +72,47 @@ void group::router::refresh_candidates() {
     all_.push_back({locality::home, how, ledger_->in_hand[i], in_hand_, x && x->is_blocked()});
   }
   for (const remote_group& r : elsewhere_) all_.push_back(as_candidate(r));
+  if (elsewhere_.empty()) return;
+  weigh_by_history();
+  // A bypassed node is not used even if all others are busy, unless none of them is running.
+  bool has_other = any_runs();
+  for (std::size_t i = 0; i < elsewhere_.size(); ++i)
+    has_other |= !elsewhere_[i].is_bypassed && all_[copies() + i].how != condition::out;
+  for (std::size_t i = 0; i < elsewhere_.size() && has_other; ++i)
+    if (elsewhere_[i].is_bypassed) all_[copies() + i].how = condition::out;
+}
+
+/// An idle place is never marked as slow, so it keeps getting one request at a time.
+void group::router::weigh_by_history() {
+  if (ledger_->history.empty()) return;
+  const tick now = group_.cell_->now();
+  const auto history_of = [this](std::size_t i) -> const reply_history& {
+    return ledger_->history[i < copies() ? i : place_of(elsewhere_[i - copies()])];
+  };
+  const auto wait_at = [&](std::size_t i) {
+    return history_of(i).expected_wait(all_[i].in_hand > 0, now);
+  };
+  std::optional<tick> best;
+  for (std::size_t i = copies(); i < all_.size(); ++i) {
+    candidate& c = all_[i];
+    c.is_failing = history_of(i).is_failing();
+    // A node of unknown speed is tried with one request.
+    const bool is_on_trial = c.in_hand > 0 && !history_of(i).is_measured(now);
+    if (c.how == condition::healthy && c.free() && !c.is_failing && !is_on_trial)
+      best = std::min(best.value_or(wait_at(i)), wait_at(i));
+  }
+  // With a limit, a slow local replica gets few requests anyway, and a pool needs its order.
+  bool has_slow = false;
+  for (std::size_t i = in_hand_ == 0 ? 0 : copies(); i < all_.size(); ++i)
+    if (candidate& c = all_[i];
+        c.how == condition::healthy && c.in_hand > 0 && reply_history::is_slow(wait_at(i), best)) {
+      c.how = condition::slow;
+      has_slow = true;
+    }
+  // Those requests must not go to a node that is no better.
+  for (std::size_t i = copies(); i < all_.size() && has_slow; ++i)
+    if (candidate& c = all_[i]; c.how == condition::healthy && c.is_failing)
+      c.how = condition::slow;
 }
 
 /// Requires the local candidates.
@@ -117,6 +160,7 @@ void group::router::update_nodes(group_peers&& elsewhere) {
   leaving_ = elsewhere.leaving;
   told_empty_ = false;
   placed_.update(elsewhere.members);
+  for (remote_group& r : elsewhere_) r.is_bypassed = placed_.rules().bypasses(1 + r.at.node);
   // Requests that the replicas have not started are sent elsewhere.
   for (std::size_t i = 0; leaving_ && i < copies(); ++i)
     if (cell* x = replicas_.at(i)) x->tell(control::give_back);

@@ -47,6 +47,7 @@ class group::router final : placement_shell::owner {
     group_peer at;
     tick backoff_until = 0;
     std::uint32_t refusals = 0;  ///< consecutive; limits the node to one request until it replies
+    bool is_bypassed = false;
   };
 
   /// A one-way message on a node that has no replicas, and knows no other node that has.
@@ -65,6 +66,7 @@ class group::router final : placement_shell::owner {
   std::size_t copies() const noexcept { return replicas_.size(); }
   std::size_t place_of(const remote_group& r) const { return max_copies_ + r.at.node; }
   void refresh_candidates();
+  void weigh_by_history();
   candidate as_candidate(const remote_group& r) const;
   std::size_t choose_for(bool forwardable);
   bool any_runs() const;

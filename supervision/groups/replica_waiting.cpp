@@ -21,7 +21,7 @@ constexpr tick retirement_poll_interval = 100;
 constexpr tick blocked_poll_interval = 10;
 
 priority_level priority_in_queue(const routed_request& x) {
-  return x.losses > 0 ? never_shed : shedding_priority(*x.what);
+  return x.is_retry() ? never_shed : shedding_priority(*x.what);
 }
 
 }  // namespace
@@ -142,7 +142,7 @@ void group::router::expire_waiting() {
       answer_failed(x.what, errc::overloaded, admission_.max_wait_cause());
     } else {
       admission_.on_miss();
-      refuse(x.what, x.losses > 0 ? errc::timeout : errc::expired,
+      refuse(x.what, x.is_retry() ? errc::timeout : errc::expired,
              "no replica was free within the deadline: " + why_none());
     }
     wait_queue_.remove(at);

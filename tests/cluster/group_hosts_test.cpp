@@ -26,7 +26,8 @@ TEST_CASE(
     "other") {
   std::vector<std::byte> bytes;
   detail::writer to{bytes};
-  const detail::placement_state placed{1, true, {9}, false, detail::singleton_claim::running, 4, 5};
+  detail::placement_state placed{1, true, {9}, false, detail::singleton_claim::running, 4, 5};
+  placed.closed = {0, 1};
   detail::encode(to, hosting{"beta",
                              {{"/a", 4, 7, false, 16, detail::group_kind::durable_keyed, 5, true}},
                              false,
@@ -36,15 +37,19 @@ TEST_CASE(
                              8,
                              2,
                              true,
-                             {{"/a", 3, true, placed}}});
-  CHECK(bytes == from_hex("9aa46265746191"
+                             {{"/a", 3, true, placed}},
+                             true,
+                             false,
+                             true});
+  CHECK(bytes == from_hex("9da46265746191"
                           "98a22f610407c2100305c3"
                           "c2c3"
                           "94a2616209c3c2"
                           "940391059106c3"
                           "0802"
                           "c39194a22f6103c3"
-                          "9901c39109c2020405c2c2"));
+                          "9a01c39109c2020405c2c2920001"
+                          "c3c2c3"));
   CHECK(std::string{hosting::name} == "coppice.hosting");
   CHECK_FALSE(detail::shapes_differ("{s,[{s,i}],b,b}", detail::shape_of<hosting>()));
   CHECK_FALSE(detail::shapes_differ("{}", detail::shape_of<hosting_heard>()));

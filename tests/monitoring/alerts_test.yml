@@ -60,6 +60,23 @@ tests:
               summary: "Node a:1 of shop has restarted 3 times in 15 minutes."
               runbook_url: docs/operating/alerts.md#coppicenoderestarting
 
+  - name: a lasting or flapping bypass is one alert, and a short one is none
+    interval: 15s
+    input_series:
+      - {series: 'coppice_member_bypassed{job="shop",instance="a:1",member="gamma"}', values: 0x8 1x16}
+      - series: 'coppice_member_bypassed{job="shop",instance="b:1",member="gamma"}'
+        values: 0x8 1 1 1 0 1 1 1 0 1 1 1 0 1 1 1 0 1
+      - {series: 'coppice_member_bypassed{job="shop",instance="a:1",member="beta"}', values: 0x8 1 1 0x14}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: CoppicePeerBypassed, exp_alerts: []}
+      - eval_time: 6m
+        alertname: CoppicePeerBypassed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, member: gamma}
+            exp_annotations:
+              summary: "Node gamma of shop is bypassed by 2 of its peers."
+              runbook_url: docs/operating/alerts.md#coppicepeerbypassed
+
   - name: an unreachable peer is one alert, and a peer that has left is none
     interval: 1m
     input_series:

@@ -103,6 +103,8 @@ struct options {
   bool has_only_plain_keys = false;  ///< other groups make a node's stop slower
   /// Adds to a node's tree, after the groups.
   std::function<void(testing::simulated_node&, children&)> add{};
+  std::function<void(testing::simulation_options&)> adjust{};
+  testing::memory_store_options store{.max_latency = 2ms};  ///< its seed is ignored
 };
 
 class cluster_of_groups {
@@ -341,7 +343,9 @@ class cluster_of_groups::asker : public actor<question> {
 
 inline cluster_of_groups::cluster_of_groups(options given)
     : settings(std::move(given)),
-      store{{.seed = settings.seed, .max_latency = 2ms}},
+      store{{.seed = settings.seed,
+             .max_latency = settings.store.max_latency,
+             .batching = settings.store.batching}},
       run{simulated()} {}
 
 inline testing::simulation_options cluster_of_groups::simulated() {
@@ -366,6 +370,7 @@ inline testing::simulation_options cluster_of_groups::simulated() {
     askers_[n.index()] = {};
     trees_[n.index()].reset();
   };
+  if (settings.adjust) settings.adjust(all);
   return all;
 }
 

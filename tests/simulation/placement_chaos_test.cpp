@@ -144,12 +144,12 @@ class play {
     return c_.instances[static_cast<std::size_t>(x.instance)];
   }
 
-  // ---- events that are no failure
-// -----------------------------------------------------------------
+  // ---- events that are no failure ---------------------------------------------------------------
 
   /// Up to three events overlap, each on a node of its own.
   void play_round() {
     const millis began = c_.now();
+    const std::uint32_t keeper = c_.host_of(durable_singleton);
     leaving_.clear();
     joining_.clear();
     std::set<std::size_t> affected;
@@ -162,7 +162,10 @@ class play {
     for (const instance& each : c_.instances) {
       if (each.is_running() || each.ended < began || leaving_.contains(each.node)) continue;
       const bool has_moved = each.of == plain_keys && !has_joiner_taken(each);
-      if (has_moved || is_singleton(each.of))
+      // A durable singleton has a substitute while its node is bypassed.
+      if (has_moved || each.of == plain_singleton ||
+          (each.of == durable_singleton && each.node == keeper &&
+           c_.host_of(durable_singleton) != keeper))
         fault(group_ids.at(each.of) + ('/' + each.key) + " has left node " +
               std::to_string(each.node) + " without a reason");
     }
@@ -179,7 +182,8 @@ class play {
     } else if (const std::uint64_t what = run_.any(5); what == 0) {
       c_.unready.insert(node);
     } else if (what == 1 || !may_leave) {
-      run_.stall(node, millis{run_.any(3) == 0 ? 3'000 : run_.any(3'000)});
+      if (run_.any(3) == 0) pause_repeatedly(node, 4);
+      else run_.stall(node, millis{run_.any(3) == 0 ? 3'000 : run_.any(3'000)});
     } else if (what == 2 && node != 0) {
       run_.shut_down(node);
       drained_.erase(node);
@@ -192,6 +196,12 @@ class play {
       drained_.insert(node);
       leaving_.insert(node);
     }
+  }
+  /// The pauses are around the thresholds of a bypass, and each period lasts at most 900 ms.
+  void pause_repeatedly(std::size_t node, int times) {
+    const millis pause{300 + run_.any(550)}, period = pause + millis{10 + run_.any(40)};
+    for (int i = 0; i < times; ++i)
+      run_.after(i * period, [this, node, pause] { run_.stall(node, pause); });
   }
   std::size_t hosts_that_stay() {
     std::size_t count = 0;
@@ -208,6 +218,7 @@ class play {
     for (const deed& each : c_.deeds) {
       const instance& by = instance_of(each);
       const bool is_first = handled.emplace(each.sender, each.number).second;
+      if (each.sender != 0 && by.of == replicas && !is_first) fault("a plain request ran twice");
       if (each.sender == 0 || (by.of != plain_keys && by.of != plain_singleton)) continue;
       if (!is_first ||
           each.number < std::exchange(last_numbers[{by.of, by.key, each.sender}], each.number))
@@ -219,14 +230,13 @@ class play {
       if (!handled.contains(which)) fault("lost: a message to " + description);
   }
 
-  // ---- failures
-// -----------------------------------------------------------------------------------
+  // ---- failures ---------------------------------------------------------------------------------
 
   void fail() {
     const std::size_t node = run_.any(node_count), other = run_.any(node_count);
     const auto restart = [this, node] { run_.start(node); };
     const auto kill = [this, node] { run_.end(node, testing::crash::killed); };
-    switch (run_.any(7)) {
+    switch (run_.any(8)) {
       case 0:
         run_.end(node, run_.any(2) == 0 ? testing::crash::killed : testing::crash::powered_off);
         run_.after(millis{run_.any(7'000)}, restart);
@@ -243,6 +253,7 @@ class play {
       case 5:
         for (std::size_t each = 0; each < node_count; ++each) c_.cut(node, each);
         break;
+      case 6: pause_repeatedly(node, 9); break;
       default: run_.mend();
     }
   }

@@ -22,7 +22,8 @@ std::string others_text(const http::group_row& g) {
   std::string text;
   for (const http::group_row::place& p : g.places) {
     text += (text.empty() ? "" : ", ") + p.node;
-    if (p.state != "up") text += " (" + p.state + ')';
+    if (p.bypassed && p.state == "up") text += " (bypassed)";
+    else if (p.state != "up") text += " (" + p.state + ')';
   }
   return text.empty() ? "-" : text;
 }
@@ -63,8 +64,8 @@ result<node_groups> read_groups(std::string_view text) {
                           as_number(g.at("running")),   as_number(g.at("in_hand")),
                           as_number(g.at("elsewhere")), as_number(g.at("waiting"))};
       for (const auto& p : g.at("places").as_array())
-        row.places.push_back(
-            {as_text(p.at("node")), as_number(p.at("copies")), as_text(p.at("state"))});
+        row.places.push_back({as_text(p.at("node")), as_number(p.at("copies")),
+                              as_text(p.at("state")), p.as_object().contains("bypassed")});
       row.sent_again = g.at("sent_again").to_number<std::uint64_t>();
       const json::object& fields = g.as_object();
       row.is_singleton = fields.contains("singleton");

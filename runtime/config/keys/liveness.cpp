@@ -58,6 +58,23 @@ constexpr key liveness_keys[] = {
             "gives the connection time to recover.",
      .range = {50, day},
      .loopback = loopback_liveness.indirect_limit.count()},
+    {.name = "bypass_after_ms",
+     .field = bind<&cluster_config::liveness, &liveness_config::bypass_after>(),
+     .what = "While requests wait for a peer, the node probes it. If a silent peer leaves a probe "
+             "unanswered for this long, durable actors and queues fail over to other nodes. "
+             "Replicas do so after two thirds of this time. It grows in proportion to a "
+             "suspect_after_ms above 1000. 0 disables the bypass of silent peers.",
+     .why = "A shorter time lets brief pauses and retransmissions move keys, which repeats "
+            "handlers.",
+     .range = {0, hour}},
+    {.name = "bypass_busy_after_ms",
+     .field = bind<&cluster_config::liveness, &liveness_config::bypass_busy_after>(),
+     .what = "The same for a peer that still acknowledges data, but has no worker free to answer "
+             "the probe. Replicas leave it as soon as they would leave a silent peer. 0 disables "
+             "the bypass of such peers.",
+     .why = "The peer may be in long handlers, which run again if their keys move. Raise this if "
+            "handlers block all workers for longer.",
+     .range = {0, hour}},
     {.name = "memory_keeper",
      .field = bind<&cluster_config::liveness, &liveness_config::memory_keeper>(),
      .what = "If true, each node starts an idle helper process, \"coppice-memory\", that shares "

@@ -45,7 +45,10 @@ function memberOf(observer, peer) {
   return observer.summary.members.find(member => member.name === peer.name);
 }
 
-export const opinionOf = (observer, peer) => memberOf(observer, peer)?.opinion;
+export function opinionOf(observer, peer) {
+  const member = memberOf(observer, peer);
+  return member?.bypassed && member.opinion === 'up' ? 'bypassed' : member?.opinion;
+}
 
 export function statusOf(cluster, node) {
   if (node.status === 'unsupported') return 'earlier release';

@@ -26,6 +26,7 @@ function peers({places}) {
       i > 0 && ', ',
       place.node,
       place.state !== 'up' && [' ', badge(place.state)],
+      place.bypassed && [' ', badge('bypassed')],
     ),
   );
 }

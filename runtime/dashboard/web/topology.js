@@ -101,7 +101,7 @@ export function topology(cluster) {
     h(
       'figcaption',
       labelled ? key('good', 'up') : h('span', 'Healthy links are hidden.'),
-      key('warning', 'suspect'),
+      key('warning', 'suspect or bypassed'),
       key('bad', 'unreachable'),
     ),
   );

@@ -11,6 +11,7 @@ namespace coppice::detail {
 ///     idle        -> in flight     `begin`; in flight is checking, writing or deleting
 ///     in flight   -> idle          `on_reply`, unless it is a conflict
 ///     in flight   -> backing_off   `on_disk_full`
+///     idle        -> backing_off   `on_yield`
 ///     backing_off -> idle          `on_backoff_over`
 ///     idle        -> gathering     `try_gathering`
 ///     gathering   -> idle          `on_gathered`
@@ -23,7 +24,7 @@ class commit_state {
     checking,  ///< a version check is in flight, for output of turns that changed nothing
     writing,
     deleting,
-    backing_off,  ///< the disk is full, and the commit is retried later
+    backing_off,  ///< the disk is full, or another owner of the key gets a chance to commit
     gathering  ///< a write is due, and waits for the turns that are ready to run
   };
   enum class action : std::uint8_t {
@@ -71,6 +72,8 @@ class commit_state {
   outcome on_reply(std::uint64_t version) noexcept;
   /// Nothing was written.
   void on_disk_full() noexcept;
+  /// The write that is due is delayed.
+  void on_yield() noexcept { phase_ = phase::backing_off; }
   void on_backoff_over() noexcept { phase_ = phase::idle; }
   /// More turns are ready to run. True: the write that is due waits for them.
   bool try_gathering() noexcept {

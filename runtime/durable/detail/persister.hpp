@@ -23,6 +23,7 @@
 namespace coppice::detail {
 
 class durable_registry;
+class commit_gaps;
 class key_lookahead;
 class node_context;
 class outbox_buffer;
@@ -329,6 +330,7 @@ class persister {
   void start_commit(bool writes);
   void on_store_reply();
   void retry_later();
+  bool yields_to_other_owner();
   void update_sharing() noexcept;
   bool identifies_commits() const noexcept;
   void update_input() noexcept;
@@ -386,6 +388,7 @@ class persister {
   turn_batch turns_, sent_turns_;
   tick sent_at_ = 0;  ///< of the first attempt
   write_marks marks_;
+  std::unique_ptr<commit_gaps> gaps_;  ///< null unless the key may have another owner
   commit_wait commit_;
   idle_wait* until_idle_ = nullptr;
 };

@@ -15,8 +15,10 @@ response report_groups(node_view& node) {
   json::array all;
   for (const group_row& g : report.groups) {
     json::array places;
-    for (const group_row::place& p : g.places)
+    for (const group_row::place& p : g.places) {
       places.push_back(json::object{{"node", p.node}, {"copies", p.copies}, {"state", p.state}});
+      if (p.bypassed) places.back().as_object()["bypassed"] = true;
+    }
     json::object row{{"path", to_utf8(g.path)},     {"copies", g.copies},
                      {"running", g.running},        {"in_hand", g.in_hand},
                      {"elsewhere", g.elsewhere},    {"waiting", g.waiting},

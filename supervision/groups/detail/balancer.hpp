@@ -12,6 +12,7 @@ namespace coppice::detail {
 enum class locality : std::uint8_t { home, zone, away };
 enum class condition : std::uint8_t {
   healthy,
+  slow,  ///< it has requests in flight, and another node would probably answer much sooner
   degraded,  ///< it sheds or stalls, or its node is suspect, not ready or this drained one
   out  ///< it is not running, has just refused a request, or its node is drained
 };
@@ -23,6 +24,7 @@ struct candidate {
   std::uint32_t in_hand = 0;  ///< requests in flight
   std::uint32_t most = 0;  ///< the limit for `in_hand`; 0: unlimited
   bool is_blocked = false;  ///< by a handler that has outlived its request
+  bool is_failing = false;  ///< its last replies were errors, so being idle is no advantage
 
   constexpr bool free() const noexcept {
     return how != condition::out && !is_blocked && (most == 0 || in_hand < most);
@@ -58,6 +60,12 @@ constexpr std::size_t choose(std::span<const candidate> all, std::uint64_t rando
     if (n == first) a = i;
     if (n == other) b = i;
     ++n;
+  }
+  if (all[a].is_failing != all[b].is_failing) {
+    // The failing one still gets a few requests, which show when it has recovered.
+    constexpr std::uint64_t one_in = 8;
+    const bool is_trial = random_value / (alike * (alike - 1)) % one_in == 0;
+    return all[a].is_failing && !is_trial ? b : a;
   }
   return all[b].in_hand < all[a].in_hand ? b : a;
 }

@@ -15,6 +15,7 @@ struct fault_switches {
   bool confirm_reads = true;  ///< a read-only turn's output waits for a version check
   bool release_orphaned_requests = true;  ///< an actor that ends returns its uncommitted requests
   bool identify_commits = true;  ///< a record names its last commits, even on a node without peers
+  bool yield_to_other_owner = true;  ///< a busy actor leaves gaps in which a rival can commit
   // Queues:
   bool track_delivery_ranges = true;  ///< a consumer of many keys keeps more than the last number
   bool waiting_is_no_attempt = true;  ///< the attempt timeout starts with the handler

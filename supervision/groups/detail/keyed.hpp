@@ -172,6 +172,7 @@ class keyed_group : public supervisor {
   void set_alarm();
   bool is_busy(const std::string& key) const;
   void start_always_on();
+  bool start_if_served(std::string key);
   void send_reopen(std::string key);
   void leave(entry& e);
 

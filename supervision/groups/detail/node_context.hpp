@@ -106,6 +106,10 @@ class node_context final : public core::extension {
   std::atomic<tick> late_requests_until{0};
   /// The singletons that a drain is handing over. Plain keys stop after them.
   std::atomic<std::uint32_t> departing_singletons{0};
+  /// A durable actor has lost several version conflicts. `/coppice.groups` resets this.
+  std::atomic<bool> has_lost_conflicts{false};
+  /// Some node of the cluster has lately lost conflicts, or bypasses or does not hear another.
+  std::atomic<bool> may_have_two_owners{false};
   fault_switches rules;
   internal_limits limits;
 
