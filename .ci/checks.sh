@@ -11,7 +11,7 @@ long_parts=(asan:{build,suites,servers,migration} tsan:{build,suites}
   gcc:{1..8} gcc:{suites,servers,migration} headers lint tidy:{1..8} seeds smoke browser
   upgrade:{build,scenarios,examples} faults:{examples,transfers,members,reconfigure,shards} package
   debian13 unstable arm64 caf servers13:{engines,migration} kafka-memory kubernetes fuzz
-  real-time:{1..5} delays failover)
+  real-time:{1..5} delays failover availability:{file,postgresql,many_keys,busy_cores})
 
 parts_named() {  # parts_named PHASE[:PART]: fails if there is none
   printf '%s\n' "${release_parts[@]}" "${long_parts[@]}" |
@@ -241,6 +241,9 @@ run_part() {
     failover)
       need build release failover_service &&
         step tests/failover/run.sh faults build/release ${COPPICE_SEED:+--seed "$COPPICE_SEED"}
+      ;;
+    availability:*)
+      need build release availability_service && step tests/availability/run.sh build/release "$part"
       ;;
     fuzz) fuzzed ;;
     real-time:*) real_time_round ;;

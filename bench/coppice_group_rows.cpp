@@ -8,6 +8,7 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <deque>
 #include <optional>
 #include <string>
 #include <thread>
@@ -146,7 +147,57 @@ class caller : public actor<go_on> {
   std::uint32_t round_ = 0;
 };
 
+/// Asks again when it has the answer, and keeps the longest time that it has waited.
+class timed_caller : public actor<go_on> {
+ public:
+  timed_caller(ref<look> to, std::atomic<double>* longest_ms)
+      : to_(std::move(to)), longest_ms_(*longest_ms) {}
+  void started() { on(go_on{}); }
+  void on(const go_on&) {
+    ask(to_, look{}, 100s).then([this, began = clock::now()](const result<found>& answer) {
+      const std::chrono::duration<double, std::milli> took = clock::now() - began;
+      longest_ms_ = answer ? std::max(longest_ms_.load(), took.count()) : failed;
+      if (answer) on(go_on{});
+    });
+  }
+
+  static constexpr double failed = -1;
+
+ private:
+  ref<look> to_;
+  std::atomic<double>& longest_ms_;
+};
+
 }  // namespace
+
+void failover_hang(std::chrono::seconds) {
+  const std::vector<std::string> others{"beta", "gamma", "delta"};
+  const cluster_on_loopback all{
+      {.nodes = {"alpha", "beta", "gamma", "delta"}, .others_role = "work"}};
+  std::deque<far_node> hosts;
+  for (const std::string& name : others)
+    hosts.emplace_back(all, name, [](children& c) { c.replicas<counter>(counters); });
+  std::array<std::atomic<double>, callers> longest_ms{};
+  node alpha{all.options("alpha"), [&](children& c) {
+               const ref<look> to = c.replicas<counter>(counters);
+               for (std::size_t i = 0; i < callers; ++i)
+                 c.add<timed_caller>("caller-" + std::to_string(i), to, &longest_ms.at(i));
+             }};
+  alpha.start().value();
+  for (const std::string& name : others) alpha.find<look>(name + ":/bench/counters", 30s).value();
+  std::vector<double> ms;
+  for (const far_node& host : hosts) {
+    std::this_thread::sleep_for(1s);
+    for (std::atomic<double>& each : longest_ms)
+      check(each.exchange(0) != timed_caller::failed, "a request has failed");
+    host.signal(SIGSTOP);
+    std::this_thread::sleep_for(7s);  // until it is unreachable
+    check(std::ranges::min_element(longest_ms)->load() > 0, "a caller was not served");
+    ms.push_back(*std::ranges::max_element(longest_ms));
+    host.signal(SIGCONT);
+  }
+  report("failover_hang", percentile(ms, 50), "ms");
+}
 
 void failover(std::chrono::seconds) {
   const std::vector<std::string> others{"beta", "gamma", "delta"};

@@ -8,5 +8,6 @@ namespace coppice::bench {
 
 /// Reports `failover_p50` and `failover_p99`.
 void failover(std::chrono::seconds);
+void failover_hang(std::chrono::seconds);
 
 }  // namespace coppice::bench

@@ -348,6 +348,7 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"traced_http", &traced_http},
     {"dashboards_10", &dashboards_10},
     {"failover_p50", &failover},
+    {"failover_hang", &failover_hang},
     {"durable_64", &durable_64},
     {"durable_512", &durable_512},
     {"journal_append", &journal_append},

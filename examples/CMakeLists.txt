@@ -143,6 +143,7 @@ target_compile_definitions(upgrade_service PRIVATE APPENDED_FIELD)
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/fleet_1
                  ${PROJECT_BINARY_DIR}/tests/examples/fleet_1)
 
+add_subdirectory(${PROJECT_SOURCE_DIR}/tests/availability ${PROJECT_BINARY_DIR}/tests/availability)
 # The variant of the bank that tests/examples/transfers.py runs.
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/transfers
                  ${PROJECT_BINARY_DIR}/tests/examples/transfers)

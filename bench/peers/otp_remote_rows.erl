@@ -7,7 +7,7 @@
 
 -export([rows/0]).
 -export([echo/0, count/1, round_trips/3, sent_per_second/3, nodedown/2]).
--export([keep/0, open_desk/1, served_after/2]).
+-export([keep/0, open_desk/1, served_after/3]).
 -export([delivered_per_second/3, audience/2]).
 
 rows() ->
@@ -19,7 +19,8 @@ rows() ->
      {"broadcast", fun() -> broadcast("broadcast", direct) end},
      {"broadcast_relayed", fun() -> broadcast("broadcast_relayed", relayed) end},
      {"kill_to_unreachable", fun kill_to_nodedown/0},
-     {"failover_p50", fun failover/0}].
+     {"failover_p50", fun failover/0},
+     {"failover_hang", fun failover_hang/0}].
 
 %% ---- two nodes
 
@@ -158,6 +159,20 @@ failover() ->
                      lists:nth(length(Times) * Percent div 100 + 1, Times), "ms")
      || Percent <- [50, 99]].
 
+%% One stop only, because the default net_ticktime makes it take about a minute.
+failover_hang() ->
+    Port = free_port(),
+    {Near, NearNode} = near(Port),
+    Hosts = [host(N, Port, NearNode) || N <- [2, 3, 4]],
+    peer:call(Near, ?MODULE, open_desk, [64], infinity),
+    Holder = node(peer:call(Near, global, whereis_name, [counter])),
+    {value, {_, Peer, _}, Others} = lists:keytake(Holder, 3, Hosts),
+    Pid = peer:call(Peer, os, getpid, []),
+    Time = peer:call(Near, ?MODULE, served_after, ["STOP", Pid, 64], infinity),
+    os:cmd("kill -KILL " ++ Pid),
+    [peer:stop(Each) || Each <- [Near | [Other || {_, Other, _} <- Others]]],
+    otp_rows:report("failover_hang", Time, "ms").
+
 %% A node that would like to have the service.
 host(N, Port, NearNode) ->
     {Peer, Node} =
@@ -174,7 +189,7 @@ kills(Left, Near, NearNode, Port, Hosts) ->
     Holder = node(peer:call(Near, global, whereis_name, [counter])),
     {value, {N, Peer, _}, Others} = lists:keytake(Holder, 3, Hosts),
     Pid = peer:call(Peer, os, getpid, []),
-    Time = peer:call(Near, ?MODULE, served_after, [Pid, 64], infinity),
+    Time = peer:call(Near, ?MODULE, served_after, ["KILL", Pid, 64], infinity),
     Again = host(N, Port, NearNode),
     timer:sleep(100),
     [Time | kills(Left - 1, Near, NearNode, Port, [Again | Others])].
@@ -215,12 +230,14 @@ look() ->
     catch exit:_ -> timer:sleep(1), look()
     end.
 
-served_after(Pid, Count) ->
+served_after(Signal, Pid, Count) ->
     register(desk, self()),
     Shell = open_port({spawn_executable, os:find_executable("bash")},
-                      [{args, ["-c", "echo $EPOCHREALTIME; kill -9 " ++ Pid]},
+                      [{args, ["-c", "echo $EPOCHREALTIME; kill -" ++ Signal ++ " " ++ Pid]},
                        {env, [{"LC_ALL", "C"}]}, {line, 100}]),
     receive {Shell, {data, {eol, Clock}}} -> ok end,
+    %% The replies that were in flight before a stop must not count.
+    case Signal of "STOP" -> timer:sleep(200); _ -> ok end,
     atomics:add(persistent_term:get(round), 1, 1),
     Last = lists:max([receive {served, Time} -> Time end || _ <- lists:seq(1, Count)]),
     unregister(desk),

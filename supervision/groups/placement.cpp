@@ -76,7 +76,7 @@ void placement::compare_with(const placement_view& before) {
     while (current != view_.members.end() && current->node < old.node) ++current;
     const bool is_gone = current == view_.members.end() || current->node != old.node;
     if (is_host(old) && !is_degraded(old) &&
-        (is_gone || current->is_withdrawn || current->is_suspect || is_bypassed(*current)))
+        (is_gone || current->is_suspect || is_bypassed(*current)))
       has_lost_host_ = true;
     if (is_gone) continue;
     const std::vector<std::uint8_t>& closed = current->state.closed;
@@ -156,7 +156,8 @@ void placement::decide(tick now) {
 /// Actors without a store would lose their state, and a plain singleton has its lease.
 bool placement::is_bypassed(const placement_member& m) const noexcept {
   if (kind_ == placement_kind::replicas) return m.node != here && m.bypass != bypass_level::none;
-  return m.bypass == bypass_level::durable &&
+  // A host that has lost the store keeps its requests until it has the store again.
+  return (m.bypass == bypass_level::durable || (m.is_withdrawn && m.node != here)) &&
          (kind_ == placement_kind::durable_keys || kind_ == placement_kind::durable_singleton);
 }
 

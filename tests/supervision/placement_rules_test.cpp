@@ -173,3 +173,28 @@ TEST_CASE("beside an earlier release, a singleton goes to the node that its id s
   CHECK(n.rules.may_release());
   CHECK(n.rules.route("0", n.now).node == 1);
 }
+
+TEST_CASE("only replicas and durable groups bypass a host, and only if they have another") {
+  using enum placement_kind;
+  const auto bypasses = [](placement_kind kind, bypass_level level, bool has_role = true) {
+    placement_view view = hosts({"a", "b"});
+    view.members[0].has_role = has_role;
+    view.members[1].bypass = level;
+    return placed_node{kind, view}.rules.bypasses(1);
+  };
+  for (const placement_kind kind :
+       {replicas, plain_keys, durable_keys, plain_singleton, durable_singleton}) {
+    CHECK(bypasses(kind, bypass_level::replicas) == (kind == replicas));
+    CHECK(bypasses(kind, bypass_level::durable) == (kind != plain_keys && kind != plain_singleton));
+    CHECK_FALSE(bypasses(kind, bypass_level::durable, false));
+  }
+}
+
+TEST_CASE("durable requests return from a host that has lost the store") {
+  placed_node n{placement_kind::durable_keys, hosts({"a", "b"})};
+  CHECK_FALSE(n.rules.bypasses(1));
+  n.view.members[1].is_withdrawn = true;
+  n.update();
+  CHECK(n.rules.bypasses(1));
+  CHECK(n.rules.has_lost_host());
+}
