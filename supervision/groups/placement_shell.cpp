@@ -140,10 +140,17 @@ void placement_shell::on_answer(probe& answered) {
 
 // ---- time ---------------------------------------------------------------------------------------
 
+/// A proxy keeps messages until the host has answered its lookup, or while the link is full.
+bool placement_shell::has_messages_to_finish() const {
+  return router_.has_messages_to_finish() || std::ranges::any_of(hosts_, [](const auto& each) {
+           return !each.second.group->is_idle();
+         });
+}
+
 bool placement_shell::defers_stop(const exit_reason& why) {
   if (may_stop_) return false;
   if (deferred_stop_) return true;
-  if (shutdown_ms_ == 0 || !router_.has_messages_to_finish()) return false;
+  if (shutdown_ms_ == 0 || !has_messages_to_finish()) return false;
   // Groups stop one after the other, but they work at the same time.
   const tick now = group_.now();
   std::atomic<tick>& since = context_of(group_).finishing_since;
@@ -165,7 +172,7 @@ void placement_shell::on_alarm() {
   rules_.on_time(group_.now());
   publish();
   router_.on_placement();
-  if (!deferred_stop_ || (router_.has_messages_to_finish() && group_.now() < stop_by_)) return;
+  if (!deferred_stop_ || (has_messages_to_finish() && group_.now() < stop_by_)) return;
   may_stop_ = true;
   group_.stop(*std::exchange(deferred_stop_, std::nullopt), 0);
 }

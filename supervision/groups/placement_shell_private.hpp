@@ -79,6 +79,7 @@ class placement_shell {
 
   void send_probe(std::uint32_t node, host& to, bool is_flush);
   void on_answer(probe& answered);
+  bool has_messages_to_finish() const;
   bool defers_stop(const exit_reason& why);
   void set_alarm();
   void on_alarm();

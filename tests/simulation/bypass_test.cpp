@@ -54,34 +54,33 @@ TEST_CASE("a lost node's partitions start without waiting for a request") {
 }
 
 TEST_CASE("callers wait at most a second for a silent node or link" * seeds::suite()) {
-  const seeds all{1, 100};
-  for (std::uint64_t seed = all.first; seed < all.end; ++seed)
-    for (int fault = 0; fault < 8; ++fault) {
-      CAPTURE(seed);
-      CAPTURE(fault);
-      busy_cluster c{{.seed = seed, .nodes = 3 + seed % 2}};
-      c.run.advance(millis{c.run.any(100)});
-      const std::size_t victim = victim_of(c), other = victim == 1 ? 2 : 1;
-      switch (fault) {
-        case 0: c.run.stall(victim, millis{500 + c.run.any(2'000)}); break;
-        case 1: c.run.stall(victim, 6s); break;
-        case 2: c.run.end(victim, testing::crash::powered_off); break;
-        case 3: c.groups.cut(0, victim); break;
-        case 4: c.groups.cut(other, victim); break;
-        case 5: c.run.cut(other, victim); break;
-        case 6: c.run.cut(victim, other); break;
-        default:
-          for (std::size_t each = 0; each < c.run.size(); ++each) c.groups.cut(each, victim);
-      }
-      c.run.advance(fault == 0 ? 3s : 6500ms);
-      c.run.mend();
-      c.run.advance(1s);
-      c.is_on = false;
-      c.run.advance(1s);
-      // During a cut, the victim's own callers are served too.
-      if (fault <= 2) check_waits(c, victim, 1s, 1200ms);
-      else check_waits(c, {}, 1s, 3s);
+  const seeds all{8, 800};
+  for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
+    const std::uint64_t fault = seed % 8;
+    CAPTURE(seed);
+    busy_cluster c{{.seed = seed, .nodes = 3 + seed / 8 % 2}};
+    c.run.advance(millis{c.run.any(100)});
+    const std::size_t victim = victim_of(c), other = victim == 1 ? 2 : 1;
+    switch (fault) {
+      case 0: c.run.stall(victim, millis{500 + c.run.any(2'000)}); break;
+      case 1: c.run.stall(victim, 6s); break;
+      case 2: c.run.end(victim, testing::crash::powered_off); break;
+      case 3: c.groups.cut(0, victim); break;
+      case 4: c.groups.cut(other, victim); break;
+      case 5: c.run.cut(other, victim); break;
+      case 6: c.run.cut(victim, other); break;
+      default:
+        for (std::size_t each = 0; each < c.run.size(); ++each) c.groups.cut(each, victim);
     }
+    c.run.advance(fault == 0 ? 3s : 6500ms);
+    c.run.mend();
+    c.run.advance(1s);
+    c.is_on = false;
+    c.run.advance(1s);
+      // During a cut, the victim's own callers are served too.
+    if (fault <= 2) check_waits(c, victim, 1s, 1200ms);
+    else check_waits(c, {}, 1s, 3s);
+  }
 }
 
 TEST_CASE("without a bypass, callers wait until a silent node is unreachable") {

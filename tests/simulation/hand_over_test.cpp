@@ -316,3 +316,19 @@ TEST_CASE("a successor takes more waiting messages than its `capacity`") {
     CHECK(std::ranges::is_sorted(c.handled(sender)));
   }
 }
+
+TEST_CASE("a stopping node passes on its first messages to a host that pauses") {
+  for (const kind of : {replicas, plain_keys, durable_keys}) {
+    CAPTURE(of);
+    cluster_of_groups c{{.nodes = 2}};
+    c.start();
+    c.drain(0);
+    c.run.advance(1s);
+    c.run.stall(1, 3s);
+    for (int i = 0; i < 3; ++i) c.send(0, of, {"x", sender, i});
+    c.run.advance(1200ms);
+    c.run.shut_down(0);
+    c.run.advance(5s);
+    CHECK(c.handled(sender) == numbers_below(3));
+  }
+}

@@ -149,7 +149,7 @@ class play {
   /// Up to three events overlap, each on a node of its own.
   void play_round() {
     const millis began = c_.now();
-    const std::uint32_t keeper = c_.host_of(durable_singleton);
+    const std::optional<std::uint32_t> keeper = settled_keeper();
     leaving_.clear();
     joining_.clear();
     std::set<std::size_t> affected;
@@ -165,10 +165,16 @@ class play {
       // A durable singleton has a substitute while its node is bypassed.
       if (has_moved || each.of == plain_singleton ||
           (each.of == durable_singleton && each.node == keeper &&
-           c_.host_of(durable_singleton) != keeper))
+           settled_keeper().value_or(each.node) != keeper))
         fault(group_ids.at(each.of) + ('/' + each.key) + " has left node " +
               std::to_string(each.node) + " without a reason");
     }
+  }
+  /// The node of the durable singleton; empty while a substitute may answer.
+  std::optional<std::uint32_t> settled_keeper() {
+    const std::uint32_t host = c_.host_of(durable_singleton);
+    if (std::ranges::any_of(run_[0].cluster().members(), &member::bypassed)) return std::nullopt;
+    return host;
   }
   bool has_joiner_taken(const instance& old) {
     return !joining_.empty() && joining_.contains(c_.host_of(old.of, old.key));
