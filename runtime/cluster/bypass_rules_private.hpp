@@ -57,6 +57,10 @@ class bypass_rules {
   bool is_held(std::size_t which) const {
     return peers_[which].level == bypass_level::durable && peers_[which].has_answered;
   }
+  /// The peer is bypassed, but answers for now. It is a better choice than one that does not.
+  bool is_responding(std::size_t which) const {
+    return peers_[which].has_answered && overdue(peers_[which]) < replicas_ms_;
+  }
   /// The peer acknowledges nothing, as opposed to having no worker free.
   bool is_silent(std::size_t which) const { return is_silent(peers_[which]); }
   /// Whether some peer is bypassed, or has been silent for long enough that it may bypass this one.

@@ -316,7 +316,7 @@ class group_hosts::teller final
     const detail::bypass_level level = probes_.rules().level(peer);
     others::bypass_record& record = others_->bypasses[peer];
     if (!record.is_on.exchange(level != detail::bypass_level::none) && record.is_on) ++record.count;
-    peers_.on_bypass(peer, level);
+    peers_.on_bypass(peer, level, probes_.rules().is_responding(peer));
     update_bypassing_groups();
     if (!std::exchange(is_announcement_due_, true)) send(self(), announcement_due{});
   }
@@ -576,6 +576,7 @@ class group_hosts::teller final
          .is_drained = others_->leaving,
          .is_ready = ready_ && (!g.durable || hold_ == detail::group_hold::none),
          .bypass = bypasses_self_ ? detail::bypass_level::durable : detail::bypass_level::none,
+         .is_responding = true,
          .rank = g.failures.rank()});
     for (detail::placement_member& m : peers_.members_of(path)) {
       if (m.has_role) {

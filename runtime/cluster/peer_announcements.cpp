@@ -186,6 +186,7 @@ std::vector<placement_member> peer_announcements::members_of(const std::string& 
                    .is_ready = p.said.ready,
                    .is_suspect = p.status != opinion::up,
                    .bypass = p.effective_bypass(),
+                   .is_responding = p.bypass == bypass_level::none || p.is_responding,
                    .rank = hosted.rank,
                    .state = placed.state});
   }

@@ -69,7 +69,10 @@ class peer_announcements {
   /// rises with each session.
   std::optional<interruption> on_reply(std::size_t from, std::uint64_t registration,
                                        std::uint32_t session, const hosting_heard& reply);
-  void on_bypass(std::size_t of, bypass_level level) { peers_[of].bypass = level; }
+  void on_bypass(std::size_t of, bypass_level level, bool is_responding) {
+    peers_[of].bypass = level;
+    peers_[of].is_responding = is_responding;
+  }
   void on_lost_reply(std::size_t from) { peers_[from].has_lost_reply = true; }
   /// The peer has an announcement of this node's drain, which was sent at that `drain_step`.
   void on_drain_known(std::size_t from, std::uint64_t step) {
@@ -141,6 +144,7 @@ class peer_announcements {
     bool knows_drain = false;
     bool is_silent = false;
     bypass_level bypass = bypass_level::none;  ///< by this node's own probes
+    bool is_responding = false;  ///< likewise
 
     bypass_level effective_bypass() const {
       return said.bypasses_self ? bypass_level::durable : bypass;

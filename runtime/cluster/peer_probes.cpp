@@ -69,7 +69,8 @@ void peer_probes::on_end(probe& ended) {
 void peer_probes::report(probe& of, bool is_lost) {
   const bypass_level level = rules_.level(of.peer), before = std::exchange(of.level, level);
   const bool was_held = std::exchange(of.is_held, rules_.is_held(of.peer));
-  if (level == before && of.is_held == was_held) return;
+  const bool was_responding = std::exchange(of.is_responding, rules_.is_responding(of.peer));
+  if (level == before && of.is_held == was_held && of.is_responding == was_responding) return;
   cluster_.on_change(of.peer);
   if (level == before || is_lost) return;  // the loss has its own log line
   const std::string& name = cluster_.names[of.peer];

@@ -26,7 +26,7 @@ class peer_probes {
     std::function<bypass_rules::sample(std::size_t peer)> sample;
     /// The peer's `/coppice.groups`.
     std::function<ref<>(std::size_t peer)> registry_of;
-    /// Called when a peer's level, or whether it is held, has changed.
+    /// Called when a peer's level, or whether it is held or responding, has changed.
     std::function<void(std::size_t peer)> on_change;
   };
 
@@ -55,7 +55,7 @@ class peer_probes {
     const std::size_t peer;
     tick sent_at = 0, bypassed_at = 0;
     bypass_level level = bypass_level::none;  ///< as last reported
-    bool is_held = false;  ///< likewise
+    bool is_held = false, is_responding = false;  ///< likewise
   };
 
   void send(probe& next);

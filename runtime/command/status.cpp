@@ -362,7 +362,7 @@ int show_status(const cluster_config& config, const std::vector<std::string>& na
                   [](const node_row& r) { return !r.trouble.empty() && !r.is_foreign; }))
     to.err << "No node answers. If none runs: `coppice up` starts them.\n";
   const bool all = std::all_of(rows.begin(), rows.end(), [&how](const node_row& r) {
-    return r.ready && !(how.is_strict && r.has_problems);
+    return r.ready && !(how.is_strict && (r.has_problems || !r.bypassed.empty()));
   });
   return all ? 0 : exit_failed;
 }

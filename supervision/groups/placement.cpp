@@ -155,9 +155,11 @@ void placement::decide(tick now) {
 
 /// Actors without a store would lose their state, and a plain singleton has its lease.
 bool placement::is_bypassed(const placement_member& m) const noexcept {
-  if (kind_ == placement_kind::replicas) return m.node != here && m.bypass != bypass_level::none;
+  const bypass_level level =
+      uses_relapsing_hosts_ && m.is_responding ? bypass_level::none : m.bypass;
+  if (kind_ == placement_kind::replicas) return m.node != here && level != bypass_level::none;
   // A host that has lost the store keeps its requests until it has the store again.
-  return (m.bypass == bypass_level::durable || (m.is_withdrawn && m.node != here)) &&
+  return (level == bypass_level::durable || (m.is_withdrawn && m.node != here)) &&
          (kind_ == placement_kind::durable_keys || kind_ == placement_kind::durable_singleton);
 }
 
@@ -168,7 +170,14 @@ bool placement::is_degraded(const placement_member& m) const noexcept {
          (!m.is_ready && kind_ != placement_kind::plain_singleton);
 }
 
+bool placement::has_healthy_host() const {
+  return std::ranges::any_of(
+      view_.members, [this](const placement_member& m) { return is_host(m) && !is_degraded(m); });
+}
+
 void placement::list_candidates() {
+  uses_relapsing_hosts_ = false;  // for the next line
+  uses_relapsing_hosts_ = !has_healthy_host();
   std::uint64_t best_rank = std::numeric_limits<std::uint64_t>::max();
   has_successor_ = false;
   for (const placement_member& m : view_.members) {
@@ -255,10 +264,7 @@ bool placement::is_avoided(std::uint32_t node, tick now) const {
 
 bool placement::bypasses(std::uint32_t node) const {
   const auto found = std::ranges::find(view_.members, node, &placement_member::node);
-  return found != view_.members.end() && is_bypassed(*found) &&
-         std::ranges::any_of(view_.members, [this](const placement_member& m) {
-           return is_host(m) && !is_degraded(m);
-         });
+  return found != view_.members.end() && is_bypassed(*found) && has_healthy_host();
 }
 
 std::optional<std::uint32_t> placement::owner_of(std::string_view key, tick now) {

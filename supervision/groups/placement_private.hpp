@@ -133,6 +133,7 @@ class placement {
                             const placement_member& b);
   bool is_bypassed(const placement_member& m) const noexcept;
   bool is_degraded(const placement_member& m) const noexcept;
+  bool has_healthy_host() const;
   bool is_avoided(std::uint32_t node, tick now) const;
   destination without_owner() const;
 
@@ -166,6 +167,7 @@ class placement {
   tick age_ = 0;  ///< like all durations here, without this node's own pauses
   bool knows_hosts_ = false, has_successor_ = false;
   bool is_outranked_ = false, has_lost_host_ = false;
+  bool uses_relapsing_hosts_ = false;  ///< because the group has no healthy one
   std::vector<std::uint32_t> closed_elsewhere_;
   std::vector<serving_node> candidates_;
   std::vector<std::uint32_t> candidate_nodes_;

@@ -52,6 +52,7 @@ struct placement_member {
   bool is_ready = true;
   bool is_suspect = false;
   bypass_level bypass = bypass_level::none;
+  bool is_responding = false;  ///< it is bypassed only because it keeps relapsing
   std::uint64_t rank = 0;  ///< see `start_failures`
   placement_state state{};  ///< ignored for this node
 };

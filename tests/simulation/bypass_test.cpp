@@ -155,3 +155,19 @@ TEST_CASE("an owner delivers what another node has enqueued in its partition") {
   c.run.advance(3s);
   CHECK(c.longest_wait(to_consumer) <= 3s);
 }
+
+TEST_CASE("a node that is bypassed for its relapses takes over when the only other host hangs") {
+  busy_cluster c{{.nodes = 3}};
+  for (int i = 0; i < 5; ++i) {
+    c.run.stall(1, 900ms);
+    c.run.advance(i < 4 ? 7s : 1500ms);
+  }
+  REQUIRE(c.view(0, 1).bypassed);
+  c.run.stall(2, 4s);
+  c.run.advance(4500ms);
+  c.finish();
+  for (const target to : {to_idempotent_replicas, to_durable_keys, to_durable_singleton, to_queue})
+    for (const call& each : c.calls)
+      if (each.to == to && each.from == 0) REQUIRE(each.ended - each.began <= 1200ms);
+  CHECK(c.is_consistent(to_durable_keys));
+}

@@ -50,6 +50,12 @@ export function opinionOf(observer, peer) {
   return member?.bypassed && member.opinion === 'up' ? 'bypassed' : member?.opinion;
 }
 
+/** The reason for a status that is still `up` says nothing about the present. */
+function whySilent(member) {
+  if (member?.opinion !== 'up') return member?.why;
+  return member.bypassed ? 'it is bypassed' : undefined;
+}
+
 export function statusOf(cluster, node) {
   if (node.status === 'unsupported') return 'earlier release';
   if (node.status === 'slow') return 'not responding';
@@ -105,7 +111,7 @@ export function problems(cluster) {
     const fact = `${node.name} ${status === 'left' ? 'has' : 'is'} ${status}`;
     const reason = node.summary
       ? node.summary.reasons.join('; ')
-      : memberOf(servingNode(cluster), node)?.why;
+      : whySilent(memberOf(servingNode(cluster), node));
     found.push({
       tone: status === 'unreachable' || status === 'not live' ? 'bad' : 'warning',
       text: reason && status !== 'left' ? `${fact}: ${reason}` : fact,
