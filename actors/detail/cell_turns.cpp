@@ -73,7 +73,10 @@ void answer(request* x) noexcept {
 
 bool answer_sink::takes_back(request*, errc, const cause_ptr&) noexcept { return false; }
 bool answer_sink::sends_again(const request&) const noexcept { return false; }
-bool answer_sink::begin_recall(const request&, const cell&) noexcept { return false; }
+bool answer_sink::begin_recall(const request&, const cell&,
+                               const std::shared_ptr<recalled_attempt>&) noexcept {
+  return false;
+}
 const call_mark* answer_sink::mark() const noexcept { return nullptr; }
 
 namespace {

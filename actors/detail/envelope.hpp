@@ -219,6 +219,14 @@ struct call_mark {
 /// Gives a request a mark, which it keeps until it is answered.
 void put_mark(request& x, const call_mark& which);
 
+/// The attempt of a recalled request that has stayed with the bypassed node.
+class recalled_attempt {
+ public:
+  virtual ~recalled_attempt() = default;
+  /// True: takes `x`, which gets that attempt's outcome. False: it will have no reply.
+  virtual bool await_reply(request* x) noexcept = 0;
+};
+
 /// Where an answer goes when the asker is no cell: a thread outside, a CAF actor.
 class answer_sink {
  public:
@@ -233,7 +241,8 @@ class answer_sink {
   virtual const call_mark* mark() const noexcept;
   /// `group` bypasses the node that has the request. True: the caller must now fail the request as
   /// lost, and this sink will take it back.
-  virtual bool begin_recall(const request& in_flight, const cell& group) noexcept;
+  virtual bool begin_recall(const request& in_flight, const cell& group,
+                            const std::shared_ptr<recalled_attempt>& left) noexcept;
 
  protected:
   ~answer_sink() = default;

@@ -43,7 +43,7 @@ std::vector<std::size_t> bypass_rules::on_poll(tick now, bool has_run,
   // A late poll may precede the replies that have arrived meanwhile.
   const tick ran = has_run && passed <= 2 * poll_ms ? passed : 0;
   clock_ += ran;
-  if (passed >= replicas_ms_) own_pause_at_ = clock_;
+  if (passed > 2 * poll_ms && passed >= replicas_ms_) own_pause_at_ = clock_;
   for (std::size_t i = 0; i < peers_.size(); ++i) observe(peers_[i], peers[i].link, ran);
   if (silent_ms_ == 0 && busy_ms_ == 0) return {};
   const bool may_bypass_busy = busy_ms_ > 0 && !is_overload_general();

@@ -36,6 +36,8 @@ constexpr auto proposal_timeout = 3s;
 
 /// How long a key's second owner may need to finish its work, once the nodes agree again.
 constexpr detail::tick shared_keys_ms = 1'000;
+/// A peer that is unreachable, and causes no conflict for this long, is probably off.
+constexpr detail::tick silent_rival_ms = 60'000;
 
 /// The encoded size of a hash in `placement_state::kept`.
 constexpr std::size_t max_hash_bytes = 5;
@@ -327,10 +329,11 @@ class group_hosts::teller final
   /// Returns true if the peers have to be told.
   bool follow_bypasses() {
     detail::node_context& context = detail::context_of(*cell_);
-    if (context.has_lost_conflicts.exchange(false) || probes_.rules().has_missing_peer() ||
-        peers_.has_silent_peer())
-      shares_keys_until_ = cell_->now() + shared_keys_ms;
-    const bool shares_keys = cell_->now() < shares_keys_until_;
+    if (context.has_lost_conflicts.exchange(false) || probes_.rules().has_missing_peer())
+      shared_keys_at_ = cell_->now();
+    const detail::tick lasts = peers_.has_silent_peer() ? silent_rival_ms : shared_keys_ms;
+    if (shared_keys_at_ && cell_->now() - *shared_keys_at_ >= lasts) shared_keys_at_.reset();
+    const bool shares_keys = shared_keys_at_.has_value();
     context.may_have_two_owners = shares_keys || peers_.has_peer_that_shares_keys();
     // A node of an earlier release would not take over the partitions that this one gives up.
     const bool is_bypassed = probes_.rules().bypasses_self() && !peers_.has_peer_that_only_hashes();
@@ -661,7 +664,7 @@ class group_hosts::teller final
   detail::peer_announcements peers_{others_->names()};
   detail::peer_probes probes_;
   bool shares_keys_ = false, bypasses_self_ = false;  ///< as announced
-  detail::tick shares_keys_until_ = 0;
+  std::optional<detail::tick> shared_keys_at_;  ///< the last sign of a second owner
   std::map<std::string, hosted> groups_;  ///< of this node, by path
   std::map<std::string, reply_slot<done>> new_channels_;  ///< until they have met the peers
   std::map<std::string, client> clients_;  ///< by the group's path

@@ -30,16 +30,6 @@ constexpr std::size_t long_message = std::size_t{256} * 1'024;
 /// A worker decodes this many messages before it yields.
 constexpr std::size_t most_in_a_row = 64;
 
-/// Fails requests whose node is lost, in the order in which they were sent: some are retried
-/// elsewhere.
-void give_up(std::vector<std::pair<std::uint32_t, request*>> all, const cause_ptr& because) {
-  std::sort(all.begin(), all.end());
-  for (const auto& [number, x] : all) {
-    x->stage = detail::request_stage::lost;
-    detail::answer_failed(x, errc::disconnected, because);
-  }
-}
-
 /// A reply that is later than this is no longer awaited.
 constexpr tick late_ms = 1'000;
 
@@ -405,7 +395,10 @@ bool actor_session::on_reply(reader& from) {
   std::uint32_t correlation = 0;
   if (!get_number(from, correlation)) return false;
   request* x = withdraw(correlation);
-  if (!x) return true;  // too late: the request was abandoned
+  if (!x) {  // too late: the request was abandoned or recalled
+    keep_late_reply(correlation, from.rest());
+    return true;
+  }
   if (!x->type->event) {
     x->type = &detail::credit_node::as_reply;
   } else if (!x->type->event->wire->decode_reply(x, from)) {
@@ -428,7 +421,7 @@ bool actor_session::on_failure(reader& from) {
       (!from.at_end() && !from.boolean(untouched)))
     return false;
   if (reader rest = from; !rest.at_end()) rest.boolean(qualified);
-  request* x = withdraw(correlation);
+  request* x = withdraw_for_failure(correlation);
   if (!x) return true;
   using enum detail::request_stage;
   x->stage = untouched ? (qualified ? replayed : waiting) : (qualified ? declined : begun);
@@ -495,6 +488,7 @@ void actor_session::close(std::string_view why) {
     std::lock_guard lock{mutex_};
     if (closed_.exchange(true, std::memory_order_acq_rel)) return;
     pending.swap(pending_);
+    recalled_.clear();
     resolving.swap(resolving_);
     std::swap(handles, handles_);
     std::swap(watches, watches_);
@@ -508,33 +502,8 @@ void actor_session::close(std::string_view why) {
       [](const watch_table::watch& w) { w.watched->tell(control::unwatch, {}, w.watcher.get()); });
 }
 
-template <class F>
-void actor_session::give_back_if(F is_returned, std::string_view why) {
-  std::vector<std::pair<std::uint32_t, request*>> lost;
-  {
-    std::lock_guard lock{mutex_};
-    std::erase_if(pending_, [&](const auto& p) {
-      detail::answer_sink* const sink = p.second->sink();
-      if (!sink || !is_returned(*sink, *p.second)) return false;
-      lost.push_back(p);
-      return true;
-    });
-  }
-  give_up(std::move(lost), make_cause(std::string{why}));
-}
-
-void actor_session::give_back(std::string_view why) {
-  give_back_if([](detail::answer_sink& sink, const request& x) { return sink.sends_again(x); },
-               why);
-}
-
-void actor_session::recall(const cell& group, std::string_view why) {
-  give_back_if(
-      [&group](detail::answer_sink& sink, const request& x) { return sink.begin_recall(x, group); },
-      why);
-}
-
 void actor_session::time(tick now) {
+  deliver_late_replies();
   if (backlog_.empty()) recent_ = {};  // it may have ended, and keep others alive
   std::vector<late_end> ends;
   std::vector<request*> late;

@@ -119,6 +119,12 @@ class actor_session final : public detail::ref_port {
     std::uint32_t correlation;
     tick until;
   };
+  class late_reply;
+  struct recalled_request {
+    std::weak_ptr<late_reply> attempt;
+    std::vector<std::byte> reply;  ///< the whole message; empty: it has not arrived
+    bool is_awaited = false;  ///< the request is in `pending_` again
+  };
   friend void intrusive_ptr_add_ref(actor_session* x) noexcept {
     x->references_.fetch_add(1, std::memory_order_relaxed);
   }
@@ -129,8 +135,15 @@ class actor_session final : public detail::ref_port {
 
   /// The local actor with this handle; empty: none.
   cell_ptr exported(std::uint32_t handle) const;
+  // actor_session_returns.cpp
+  static void give_up(std::vector<std::pair<std::uint32_t, detail::request*>> all,
+                      const cause_ptr& because);
   template <class F>
   void give_back_if(F is_returned, std::string_view why);
+  void keep_late_reply(std::uint32_t correlation, std::span<const std::byte> fields);
+  detail::request* withdraw_for_failure(std::uint32_t correlation);
+  void deliver_late_replies();
+
   void decode(lane on, std::span<const std::byte> bytes);
   bool handle(message_kind what, lane on, detail::reader& from);
   bool on_traced(lane on, detail::reader& from);
@@ -201,6 +214,7 @@ class actor_session final : public detail::ref_port {
   mutable std::mutex mutex_;
   std::uint32_t last_correlation_ = 0;
   std::unordered_map<std::uint32_t, detail::request*> pending_;
+  std::unordered_map<std::uint32_t, recalled_request> recalled_;
   std::unordered_map<std::uint32_t, sought> resolving_;
   std::deque<wanted> wanted_;
   std::size_t looked_for_ = 0;  ///< lookups taken from `wanted_`, not answered yet

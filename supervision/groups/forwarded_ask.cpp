@@ -43,6 +43,7 @@ class forwarded_request final : public answer_sink {
         twice_(twice),
         losses_(x.losses),
         recalls_(x.recalls),
+        first_attempt_(x.first_attempt),
         came_back_(x.came_back),
         mark_(call_ ? &call_->mark() : x.what->mark()),
         asker_(x.what->redirect(this)),
@@ -77,6 +78,9 @@ class forwarded_request final : public answer_sink {
   }
 
   bool takes_back(request* x, errc code, const cause_ptr& because) noexcept override {
+    // The record has no copy of a large reply, but the bypassed node may still deliver it.
+    if (code == errc::unanswered && first_attempt_)
+      return std::exchange(first_attempt_, nullptr)->await_reply(x);
     const bool lost = !is_recalled_ && x->stage == request_stage::lost && sends_again(*x);
     // A refusal is never the final reply to a request that may have been executed. The exception is
     // a delivery, which returns to its queue. Sent again from here, one that a full backlog refuses
@@ -116,7 +120,7 @@ class forwarded_request final : public answer_sink {
     } else {
       if (came_back_ == moment{} && (lost || is_recalled_ || code == errc::unreachable))
         came_back_ = ledger_->group->home().time();
-      tell_group({x, losses_, came_back_, std::move(call_), recalls_});
+      tell_group({x, losses_, came_back_, std::move(call_), recalls_, std::move(first_attempt_)});
     }
     delete this;
     return true;
@@ -127,10 +131,11 @@ class forwarded_request final : public answer_sink {
                                  !context_of(*ledger_->group).rules.retry_only_idempotent));
   }
   const call_mark* mark() const noexcept override { return mark_; }
-  bool begin_recall(const request& in_flight, const cell& group) noexcept override {
+  bool begin_recall(const request& in_flight, const cell& group,
+                    const std::shared_ptr<recalled_attempt>& left) noexcept override {
     if (&group != ledger_->group.get() || recalls_ == max_recalls || !sends_again(in_flight))
       return false;
-    ++recalls_;
+    if (recalls_++ == 0 && twice_) first_attempt_ = left;
     is_recalled_ = true;
     return true;
   }
@@ -163,6 +168,7 @@ class forwarded_request final : public answer_sink {
   const bool twice_;
   bool is_recalled_ = false;
   std::uint32_t losses_, recalls_;
+  std::shared_ptr<recalled_attempt> first_attempt_;
   tick sent_at_ = 0;
   moment came_back_;
   const call_mark* const mark_;

@@ -57,6 +57,7 @@ struct routed_request {
   moment came_back{};  ///< when it first returned from a lost node; zero: never
   std::shared_ptr<pending_ask> call{};  ///< only for a keyed request
   std::uint32_t recalls = 0;  ///< nodes that were bypassed while it was in flight there
+  std::shared_ptr<recalled_attempt> first_attempt{};  ///< on the first of those
 
   /// It has left a node that may have executed it.
   bool is_retry() const noexcept { return losses > 0 || recalls > 0; }

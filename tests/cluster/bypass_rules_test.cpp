@@ -91,6 +91,11 @@ TEST_CASE("the thresholds of a bypass grow with the round trip and with suspect_
   CHECK(time_to_bypass(probed_peers{2, loopback_liveness}, conduct::silent, durable) == 600);
 }
 
+TEST_CASE("with a short threshold, a punctual poll is still no pause of this node") {
+  const probed_peers peers{2, {.bypass_after = 100ms}};
+  CHECK(time_to_bypass(peers, conduct::stuck, bypass_level::durable) == 2'000);
+}
+
 TEST_CASE("each kind of bypass can be turned off") {
   const auto replicas = bypass_level::replicas, durable = bypass_level::durable;
   const liveness_options only_busy{.bypass_after = 0ms}, only_silent{.bypass_busy_after = 0ms};

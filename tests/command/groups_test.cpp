@@ -12,7 +12,7 @@ namespace {
 std::string answer_of_beta(const std::string& last) {
   return R"({"node":"beta","draining":true,"left":false,"noticed_ms":[500,700],"groups":[)"
          R"({"path":"/shop/stock","copies":2,"running":1,"in_hand":3,"elsewhere":0,"waiting":4,)"
-         R"("places":[{"node":"alpha","copies":2,"state":"up"},)"
+         R"("places":[{"node":"alpha","copies":2,"state":"up","bypassed":true},)"
          R"({"node":"gamma","copies":2,"state":"draining"}],"sent_again":17)" +
          last + "}]}";
 }
@@ -26,14 +26,15 @@ TEST_CASE("groups are shown with where they run, who else has them, and how fail
   node_groups gamma;
   gamma.name = "gamma";
   gamma.trouble = "nobody listens";
-  CHECK(groups_table({*beta, gamma}) ==
-        "GROUP        NODE  COPIES  IN HAND  ELSEWHERE  WAITING  ALSO ON\n"
-        "/shop/stock  beta  1 of 2  3        0          4        alpha, gamma (draining)\n"
-        "A node whose process ends is noticed at once, a silent one after 0.5 s to 0.7 s.\n"
-        "beta: is being drained\n"
-        "beta: 1 min 1 s ago 17 asks of /shop/stock came back from a lost node; the last was "
-        "answered after 12 ms\n"
-        "gamma: nobody listens\n");
+  CHECK(
+      groups_table({*beta, gamma}) ==
+      "GROUP        NODE  COPIES  IN HAND  ELSEWHERE  WAITING  ALSO ON\n"
+      "/shop/stock  beta  1 of 2  3        0          4        alpha (bypassed), gamma (draining)\n"
+      "A node whose process ends is noticed at once, a silent one after 0.5 s to 0.7 s.\n"
+      "beta: is being drained\n"
+      "beta: 1 min 1 s ago 17 asks of /shop/stock came back from a lost node; the last was "
+      "answered after 12 ms\n"
+      "gamma: nobody listens\n");
 }
 
 TEST_CASE("a cluster without groups says so, and an answer of something else is told") {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// What `coppice status` and `coppice tree --follow` tell of children that wait for their restart.
+// What `coppice status` and `coppice tree --follow` tell of missing children and bypassed peers.
 #include <coppice/runtime/command/status.hpp>
 #include <coppice/runtime/command/trees.hpp>
 
@@ -33,4 +33,13 @@ TEST_CASE("a change of a child that waits tells how often it has failed") {
   CHECK(change("4") ==
         "/a restarting #4, 3 restarts, next attempt in 250 ms, failed 4 times in a row");
   CHECK(change("1").ends_with(", failed 1 time"));
+}
+
+TEST_CASE("a bypassed peer is marked beside its status") {
+  const auto row = read_members(
+      R"({"node":"alpha","ready":true,"reasons":[],"incarnation":"9f31","up_ms":5,"actors":1,)"
+      R"("restarts":0,"dead_letters":0,"members":[{"name":"beta","opinion":"up","bypassed":true},)"
+      R"({"name":"gamma","opinion":"up"}]})");
+  REQUIRE(row);
+  CHECK(status_table({*row}).ends_with("beta up (bypassed), gamma up\n"));
 }

@@ -131,11 +131,15 @@ TEST_CASE("a node that keeps pausing stays bypassed, and gives up its own keys")
 
 TEST_CASE("both owners of a busy partition progress") {
   const auto longest_wait = [](bool yields) {
-    busy_cluster c{{.targets = {to_queue}}};
+    busy_cluster c{{.targets = {to_queue}, .keys = 1}};
     for (std::size_t node = 0; node < c.run.size(); ++node)
       detail::context_of(detail::core_of(c.run[node].system())).rules.yield_to_other_owner = yields;
-    c.groups.cut(0, 1);
-    c.run.advance(5s);
+    for (std::size_t owner = 1; owner < c.run.size(); ++owner) {
+      c.groups.cut(0, owner);
+      c.run.advance(5s);
+      c.run.mend();
+      c.run.advance(2s);
+    }
     return c.longest_wait(to_queue);
   };
   CHECK(longest_wait(true) <= 1500ms);

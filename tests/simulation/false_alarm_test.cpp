@@ -17,6 +17,17 @@ void check_nothing_has_moved(busy_cluster& c) {
   for (const call& each : c.calls) REQUIRE((!each.failure && each.runs <= 1));
 }
 
+struct large_change {
+  static constexpr std::string_view name = "test.large_change";
+  std::string id;
+  static constexpr auto key = &large_change::id;
+  using reply = finding;
+};
+class large_replier : public durable<tally, large_change> {
+ public:
+  finding on(const large_change&) { return {std::string(300'000 + ++change().count, 'x')}; }
+};
+
 }  // namespace
 
 TEST_CASE("short pauses move no key") {
@@ -123,4 +134,48 @@ TEST_CASE("flapping nodes make no slow message a dead letter, and no slow reques
     CHECK(c.is_consistent(to_durable_keys));
     CHECK_FALSE(c.groups.has_logged("dead letter"));
   }
+}
+
+TEST_CASE("a recalled request gets a reply that is too large for the record") {
+  std::map<std::size_t, ref<large_change>> groups;
+  cluster_of_groups c{{.nodes = 3,
+                       .has_only_plain_keys = true,
+                       .add = [&groups](testing::simulated_node& n, children& top) {
+                         groups[n.index()] =
+                             top.keyed<large_replier>({.id = "large", .role = "host"});
+                       }}};
+  c.start();
+  const auto begin = [&](const std::string& key) {
+    std::optional<testing::executor::question<large_change>> asked;
+    c.run.run_on(0, [&](testing::simulated_node& n) {
+      asked.emplace(n.run().begin_ask(groups[0], large_change{key}, 20s));
+    });
+    return asked;
+  };
+  std::vector<std::optional<testing::executor::question<large_change>>> asked;
+  for (int key = 0; key < 8; ++key) begin(std::to_string(key));
+  c.run.advance(1s);
+  c.run.cut(1, 0);
+  for (int key = 0; key < 8; ++key) asked.push_back(begin(std::to_string(key)));
+  REQUIRE(c.run.advance_until([&c] { return c.has_logged("durable actors and queues"); }, 1s));
+  SUBCASE("the retry ends first") { c.run.advance(1s); }
+  SUBCASE("the late reply comes first") { c.run.stall(2, 300ms); }
+  c.run.mend();
+  c.run.advance(1s);
+  for (auto& each : asked) {
+    REQUIRE(each->answered());
+    const auto reply = each->take();
+    CHECK((reply && reply->payload.size() == 300'002));
+  }
+  groups.clear();
+}
+
+TEST_CASE("commits are not delayed for ever after a machine is lost") {
+  busy_cluster c{{.nodes = 3, .targets = {}}};
+  const auto& has_gaps = detail::context_of(detail::core_of(c.run[1].system())).may_have_two_owners;
+  c.run.end(2, testing::crash::powered_off);
+  c.run.advance(10s);
+  CHECK(has_gaps.load());
+  c.run.advance(60s);
+  CHECK_FALSE(has_gaps.load());
 }

@@ -37,6 +37,8 @@ struct chore {
   static constexpr std::string_view name = "test.chore";
   std::size_t call = 0;  ///< its position in `calls`
   int takes_ms = 0;
+  std::string id{};
+  static constexpr auto key = &chore::id;
   using reply = done;
 };
 
@@ -211,7 +213,8 @@ class busy_cluster::caller : public actor<next_poll> {
       ask(in_.lookups[node_], lookup{takes_ms}, 20s).then(note);
     } else if (to == to_queue) {
       in_.calls.push_back({to_consumer, node_, made.began});
-      ask(in_.queues[node_], chore{in_.calls.size() - 1, takes_ms}, 20s).then(note);
+      const std::string id = std::to_string(in_.run.any(in_.settings.keys));
+      ask(in_.queues[node_], chore{in_.calls.size() - 1, takes_ms, id}, 20s).then(note);
     } else {
       if (!is_singleton(static_cast<kind>(to)))
         made.key = "k" + std::to_string(in_.run.any(in_.settings.keys));
