@@ -14,7 +14,7 @@ namespace coppice::detail {
 /// rival. It therefore delays a write now and then, for long enough that the rival can commit.
 class commit_gaps {
  public:
-  static constexpr tick shortest_gap_ms = 10, longest_gap_ms = 300;
+  static constexpr tick shortest_gap_ms = 10, longest_gap_per_round_trip_ms = 100;
   /// The time between two gaps, in gaps. It grows by one with each gap, while no rival uses them.
   static constexpr tick first_spacing = 2, last_spacing = 16;
   static constexpr tick longest_interval_ms = 2'000;
@@ -32,7 +32,8 @@ class commit_gaps {
   tick delay_of_write(tick now) noexcept {
     // The rival's attempt that is under way fails first, so the gap has to fit two.
     const double attempt_ms = round_trips_ * round_trip_ms_ + turn_ms_;
-    const tick gap = std::clamp(static_cast<tick>(2 * attempt_ms), shortest_gap_ms, longest_gap_ms);
+    const tick gap = std::clamp(static_cast<tick>(2 * attempt_ms), shortest_gap_ms,
+                                round_trips_ * longest_gap_per_round_trip_ms);
     const tick left = written_at_ + gap - now;
     if (left <= 0) busy_since_ = now;
     if (now - busy_since_ < std::min(spacing_ * gap, longest_interval_ms)) return 0;
