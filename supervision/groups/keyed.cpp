@@ -405,12 +405,11 @@ bool keyed_group::start_if_served(std::string key) {
 std::string keyed_group::any_key(const call_mark* mark) {
   if (mark && !mark->lane.empty()) return std::to_string(route_hash(mark->lane) % limits_.always);
   constexpr std::uint32_t in_a_row = 200;  // consecutive events for one actor share a commit
-  // In a network partition, both sides would otherwise contest the same actor.
-  const auto offset =
-      router_ ? static_cast<std::uint16_t>(route_hash(context_of(*cell_).node)) : 0U;
-  const std::uint32_t turn = offset + turn_++ / in_a_row;
+  const std::uint32_t turn = turn_++ / in_a_row;
+  // Hosts that cannot reach each other would otherwise contest the same actor.
+  const std::uint64_t offset = router_ ? route_hash(context_of(*cell_).node) : 0;
   const std::uint32_t preferred =
-      at_home_.empty() ? turn % limits_.always : at_home_[turn % at_home_.size()];
+      at_home_.empty() ? turn % limits_.always : at_home_[(offset + turn) % at_home_.size()];
   for (std::uint32_t i = 0; has_shards_ && i < limits_.always; ++i)
     if (std::string key = std::to_string((preferred + i) % limits_.always); !is_stalled(key))
       return key;

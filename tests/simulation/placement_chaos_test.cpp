@@ -159,7 +159,8 @@ class play {
     }
     run_.advance(5s);
     c_.unready.clear();
-    for (const instance& each : c_.instances) {
+    // The checks make requests, which can add instances.
+    for (const instance& each : std::deque{c_.instances}) {
       if (each.is_running() || each.ended < began || leaving_.contains(each.node)) continue;
       const bool has_moved = each.of == plain_keys && !has_joiner_taken(each);
       // A durable singleton has a substitute while its node is bypassed.
