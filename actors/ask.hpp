@@ -214,7 +214,7 @@ class reply_slot {
   explicit operator bool() const noexcept { return waiting_; }
 
   void answer(R value) noexcept {
-    if (!waiting_) return;
+    if (!waiting_) return detail::unread_reply<R>::discard(value);
     succeed_(*waiting_, std::move(value));
     detail::answer(std::exchange(waiting_, nullptr));
   }

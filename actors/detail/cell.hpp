@@ -322,6 +322,9 @@ class cell {
   /// See attachment_private.hpp.
   std::unique_ptr<attachment>& attachments();
   void request_stop(exit_reason why) noexcept;
+  /// The actor takes no further message, and stops when its continuations have run, or at
+  /// `asks_until`. Those that never run are dead letters. `until`: see `stop`.
+  void stop_after_asks(exit_reason why, tick asks_until, tick until) noexcept;
   /// While it starts: it declines to run, which is no failure.
   void ignore() noexcept { ignores_ = true; }
   /// The next event that is sent here is timed until its turn: `coppice_waiting_seconds`. The next

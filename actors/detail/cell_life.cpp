@@ -98,6 +98,15 @@ void cell::request_stop(exit_reason why) noexcept {
   mark_stop(std::move(why), deadline_in(shutdown_ms_));
 }
 
+void cell::stop_after_asks(exit_reason why, tick asks_until, tick until) noexcept {
+  if (stop_wanted_ || closing_) return;
+  mark_stop(std::move(why), until);
+  extras_->counts_lost_continuations = true;
+  if (waits() == 0 || asks_until <= now()) return;
+  want_wake(extras_->asks_until = asks_until);
+  raise_stop_token();
+}
+
 void cell::mark_stop(exit_reason why, tick until) noexcept {
   if (closing_) return;
   const bool first = !stop_wanted_;
@@ -108,7 +117,8 @@ void cell::mark_stop(exit_reason why, tick until) noexcept {
 }
 
 void cell::stop_if_idle() noexcept {
-  if (state() == cell_state::running && stop_wanted_ && !turns_ && !closing_ && !in_hand_)
+  if (state() == cell_state::running && stop_wanted_ && !turns_ && !closing_ && !in_hand_ &&
+      (waits() == 0 || !more().asks_until))
     run_stopping();
 }
 
@@ -217,7 +227,8 @@ void cell::destroy_incarnation(exit_reason why, bool was_starting) noexcept {
     extras& e = *extras_;
     for (node* x = std::exchange(e.envelopes, nullptr); x;) settle(std::exchange(x, x->next), why);
     if (is_tailed()) e.diagnostics->tails.on_exited(*this, why);
-    e.stop_until = 0;
+    e.stop_until = e.asks_until = 0;
+    e.counts_lost_continuations = false;
     e.partitioned = false;
     e.is_wait_timed = false;
     for (const auto& other : e.watching) other.who->tell(control::unwatch, {}, this);

@@ -142,6 +142,8 @@ struct extras {
   relation_set watchers, watching, links;
   exit_reason stop_reason;
   tick stop_until = 0;  ///< zero: no deadline
+  tick asks_until = 0;  ///< see `cell::stop_after_asks`; zero: the stop does not wait for asks
+  bool counts_lost_continuations = false;
   /// Of destroyed turns, settled when the object is gone. Before the first start, the signals of
   /// `defer_until_start`.
   node* envelopes = nullptr;

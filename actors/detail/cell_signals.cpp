@@ -37,6 +37,7 @@ void cell::on_control(control_node& c) {
       } else if (s == cell_state::running) {
         if (extras_ && extras_->attachments && extras_->attachments->defers_stop(c.reason)) break;
         mark_stop(std::move(c.reason), stop_node::deadline_of(c));
+        extras_->asks_until = 0;
         // A second grace period would use up the time that the rest of the tree has to stop.
         if (home().attempts.has_expired() && runs_delivery())
           kill_incarnation(exit_reason::killed());

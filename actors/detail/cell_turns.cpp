@@ -223,12 +223,19 @@ void cell::end_turn(turn& t) noexcept {
   delete &t;
 }
 
+/// The event under which a dropped `then` appears among the dead letters.
+struct lost_continuation {};
+
 /// Destroys all turns, innermost frames first; their envelopes are settled with the object.
 void cell::leave_turns() noexcept {
   if (extras_) extras_->waits.clear(waiting_);
   while (waiting_) {
     waiting* w = waiting_;
     w->forget();
+    if (w->resume && extras_ && extras_->counts_lost_continuations)
+      home().dead(dead_letter_reason::stopped, &event_type_of<lost_continuation>, this,
+                  "the actor was stopped before its `then` could run; co_await the request, or "
+                  "let a longer-lived actor finish the work");
     if (w->discard) w->discard(*w);
   }
   while (turns_) {
@@ -523,6 +530,10 @@ void cell::on_wake(tick at) {
       break;
     }
   }
+  if (extras_ && extras_->asks_until && extras_->asks_until <= at) {
+    extras_->asks_until = 0;
+    stop_if_idle();
+  }
   next_wake();
 }
 
@@ -535,6 +546,7 @@ void cell::next_wake() {
   if (extras_) {
     if (const auto t = extras_->timers.next()) consider(*t);
     if (extras_->stop_until) consider(extras_->stop_until);
+    if (extras_->asks_until) consider(extras_->asks_until);
     if (extras_->held && extras_->held->recheck_at) consider(extras_->held->recheck_at);
     if (extras_->postponed && extras_->postponed->sweep_at) consider(extras_->postponed->sweep_at);
     if (extras_->is_wait_timed) consider(extras_->blocked->check_at);

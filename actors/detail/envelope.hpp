@@ -13,6 +13,7 @@
 #include <coppice/actors/detail/payload_hash.hpp>
 #include <coppice/actors/detail/pool.hpp>
 #include <coppice/actors/detail/trace_scope.hpp>
+#include <coppice/actors/detail/unread_reply.hpp>
 #include <coppice/actors/detail/weight.hpp>
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/actors/event.hpp>
@@ -336,7 +337,7 @@ struct request_node : request, pool_allocated {
   ~request_node() {
     if (type->kind == node_kind::request) value.~E();
     else if (failed()) why.~cause_ptr();
-    else reply.~reply_type();
+    else unread_reply<reply_type>::discard(reply), reply.~reply_type();
   }
 
   /// Turns the request into its answer. The event is destroyed: nobody reads it any more.

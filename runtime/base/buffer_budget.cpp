@@ -8,15 +8,16 @@
 
 namespace coppice::detail {
 
-void buffer_budget::account::replace(std::size_t units, std::weak_ptr<buffer_holder> holder) {
+void buffer_budget::account::replace(std::size_t units, pace of_receiver,
+                                     std::weak_ptr<buffer_holder> holder) {
   const std::lock_guard lock{budget_->mutex_};
   // `enforce` has already removed a holder that it is releasing.
-  if (budget_->holders_.erase({units_, number_}) > 0) budget_->held_ -= units_ * unit_bytes;
+  const auto old = budget_->holders_.find({pace_, units_, number_});
+  if (old != budget_->holders_.end()) budget_->remove(old);
   units_ = units;
-  if (units == 0) return;
+  pace_ = of_receiver;
   number_ = budget_->next_number_--;
-  budget_->holders_.emplace(std::pair{units_, number_}, std::move(holder));
-  budget_->held_ += units_ * unit_bytes;
+  if (units > 0) budget_->add({pace_, units_, number_}, std::move(holder));
 }
 
 std::shared_ptr<buffer_budget> buffer_budget::of(core& home) {
@@ -25,24 +26,62 @@ std::shared_ptr<buffer_budget> buffer_budget::of(core& home) {
   return context.buffers;
 }
 
-/// Buffers may fill the node to 75 %, where it passivates idle durable actors but loses no state.
-/// The minimum keeps healthy connections open on a node that is full for another reason. The
-/// maximum leaves room for the copy that a growing buffer needs.
+/// The allowance ends where a node refuses requests. The minimum keeps healthy connections open on
+/// a node that is full for another reason. The upper bounds leave room for what is not counted yet,
+/// such as the copy that a growing buffer needs.
 void buffer_budget::on_reading(std::uint64_t limit, std::uint64_t used) {
-  const std::uint64_t target = limit / 4 * 3, others = used - std::min<std::uint64_t>(used, held_);
-  allowed_ = limit == 0 ? std::numeric_limits<std::size_t>::max()
-                        : std::clamp(target - std::min(target, others), limit / 16, limit / 5 * 2);
+  const std::uint64_t others = used - std::min<std::uint64_t>(used, held_);
+  const auto room = [&](std::uint64_t node_percent, std::uint64_t own_percent) -> std::size_t {
+    if (limit == 0) return byte_quota::unlimited;
+    const std::uint64_t target = limit / 100 * node_percent;
+    return std::clamp(target - std::min(target, others), limit / 16,
+                      std::max(limit / 16, limit / 100 * own_percent));
+  };
+  allowed_ = room(85, 55);
+  maximum_ = room(92, 65);
+  receive_buffers_->limit(limit == 0 ? byte_quota::unlimited : limit / 8);
   enforce();
 }
 
-void buffer_budget::enforce() {
-  while (held_ > allowed_) {
+bool buffer_budget::make_room(std::size_t bytes) {
+  if (held_ + bytes <= allowed_) return true;
+  if (bytes <= maximum_) release_for(bytes);
+  // One large buffer may exceed the allowance, but many must leave room for those that grow.
+  return held_ + bytes <= (held_ > allowed_ / 2 ? allowed_ : maximum_);
+}
+
+void buffer_budget::add(const rank& at, std::weak_ptr<buffer_holder> holder) {
+  const auto& [of, units, number] = at;
+  holders_.emplace(at, std::move(holder));
+  held_ += units * unit_bytes;
+  by_pace_.at(static_cast<std::size_t>(of)) += units * unit_bytes;
+}
+
+std::weak_ptr<buffer_holder> buffer_budget::remove(holder_map::iterator holder) {
+  const auto removed = holders_.extract(holder);
+  const auto& [of, units, number] = removed.key();
+  held_ -= units * unit_bytes;
+  by_pace_.at(static_cast<std::size_t>(of)) -= units * unit_bytes;
+  return std::move(removed.mapped());
+}
+
+buffer_budget::holder_map::iterator buffer_budget::next_to_release(std::size_t further_bytes) {
+  if (held_ + further_bytes <= allowed_ || holders_.empty()) return holders_.end();
+  if (held_by(pace::stalled) > 0) return std::prev(holders_.end());
+  // Nothing tells whether these are stalled, but their sum does not get this large otherwise.
+  if (held_ > allowed_ && held_by(pace::unmeasured) > allowed_ / 2)
+    return std::prev(holders_.lower_bound({pace::unknown, 0, 0}));
+  return held_ > maximum_ ? std::prev(holders_.end()) : holders_.end();
+}
+
+void buffer_budget::release_for(std::size_t further_bytes) {
+  for (;;) {
     std::unique_lock lock{mutex_};
-    if (held_ <= allowed_) return;
-    const auto largest = holders_.extract(std::prev(holders_.end()));
-    held_ -= largest.key().first * unit_bytes;
+    const auto next = next_to_release(further_bytes);
+    if (next == holders_.end()) return;
+    const std::weak_ptr<buffer_holder> chosen = remove(next);
     lock.unlock();
-    if (const auto holder = largest.mapped().lock()) holder->release_buffers();
+    if (const auto holder = chosen.lock()) holder->release_buffers();
   }
 }
 

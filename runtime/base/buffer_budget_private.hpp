@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/byte_quota_private.hpp>
+#include <coppice/runtime/base/peer_progress_private.hpp>
+
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -8,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <tuple>
 #include <utility>
 
 namespace coppice::detail {
@@ -26,6 +31,9 @@ class buffer_holder {
 
 /// Bounds the sum of a node's buffers by its memory limit. They can grow faster than the node
 /// measures its memory, so their holders report each change. Thread-safe.
+///
+/// Above the *allowance*, stalled holders are released, and listeners take no further work. Only
+/// above the *maximum* are the other holders released.
 class buffer_budget {
  public:
   /// Holders are counted in whole units, so that small buffers need no lock.
@@ -39,14 +47,14 @@ class buffer_budget {
     account(const account&) = delete;
     account& operator=(const account&) = delete;
     ~account() {
-      if (units_ > 0) replace(0, {});
+      if (units_ > 0) replace(0, pace_, {});
     }
 
     /// `bytes`: all that `holder` has allocated. It may hold its own locks.
     template <class Holder>
-    void set(std::size_t bytes, Holder& holder) {
-      if (budget_ && bytes / unit_bytes != units_)
-        replace(bytes / unit_bytes, holder.weak_from_this());
+    void set(std::size_t bytes, pace of_receiver, Holder& holder) {
+      if (budget_ && (bytes / unit_bytes != units_ || (units_ > 0 && of_receiver != pace_)))
+        replace(bytes / unit_bytes, of_receiver, holder.weak_from_this());
     }
     /// See `buffer_budget::enforce`. It may overlap with `set`.
     void enforce() const {
@@ -54,11 +62,12 @@ class buffer_budget {
     }
 
    private:
-    void replace(std::size_t units, std::weak_ptr<buffer_holder> holder);
+    void replace(std::size_t units, pace of_receiver, std::weak_ptr<buffer_holder> holder);
 
     const std::shared_ptr<buffer_budget> budget_;
     std::size_t units_ = 0;
     std::uint64_t number_ = 0;
+    pace pace_ = pace::unknown;
   };
 
   static std::shared_ptr<buffer_budget> of(core& home);
@@ -66,18 +75,41 @@ class buffer_budget {
   /// Sets how much the holders may keep, from a reading of the node's memory. A `limit` of 0, as
   /// before the first call, allows any amount.
   void on_reading(std::uint64_t limit, std::uint64_t used);
-  /// Releases the largest holders until the rest fits. Call it after growing, and without any lock
-  /// that a `release_buffers` takes.
-  void enforce();
+  /// Releases holders until the rest fits. Call it after growing, and without any lock that a
+  /// `release_buffers` takes.
+  void enforce() {
+    if (held_ > allowed_) release_for(0);
+  }
+  /// Like `enforce`, before a buffer that can still be refused. False: it does not fit.
+  bool make_room(std::size_t bytes);
+  /// Whether holders that make progress have used up the allowance.
+  bool is_exhausted() const noexcept {
+    return held_ > allowed_ && held_by(pace::moving) + held_by(pace::unmeasured) > allowed_;
+  }
   std::size_t held_bytes() const noexcept { return held_; }
   std::size_t allowed_bytes() const noexcept { return allowed_; }
+  /// For the growth of the kernel's receive buffers, which cannot be released.
+  const std::shared_ptr<byte_quota>& receive_buffers() const noexcept { return receive_buffers_; }
 
  private:
-  std::atomic<std::size_t> held_{0}, allowed_{std::numeric_limits<std::size_t>::max()};
+  /// The pace, the units, and a number that falls with each change. Among equals, the last one has
+  /// thus been unchanged for longest.
+  using rank = std::tuple<pace, std::size_t, std::uint64_t>;
+  using holder_map = std::map<rank, std::weak_ptr<buffer_holder>>;
+
+  std::size_t held_by(pace of) const noexcept { return by_pace_[static_cast<std::size_t>(of)]; }
+  void add(const rank& at, std::weak_ptr<buffer_holder> holder);
+  std::weak_ptr<buffer_holder> remove(holder_map::iterator holder);
+  holder_map::iterator next_to_release(std::size_t further_bytes);
+  void release_for(std::size_t further_bytes);
+
+  std::atomic<std::size_t> held_{0}, allowed_{byte_quota::unlimited};
+  std::atomic<std::size_t> maximum_{byte_quota::unlimited};
+  std::array<std::atomic<std::size_t>, 4> by_pace_{};
+  const std::shared_ptr<byte_quota> receive_buffers_ =
+      std::make_shared<byte_quota>(byte_quota::unlimited);
   std::mutex mutex_;
-  /// By units, and then by a number that falls with each change. Among equals, the last one has
-  /// thus made no progress for longest.
-  std::map<std::pair<std::size_t, std::uint64_t>, std::weak_ptr<buffer_holder>> holders_;
+  holder_map holders_;
   std::uint64_t next_number_ = std::numeric_limits<std::uint64_t>::max();
 };
 

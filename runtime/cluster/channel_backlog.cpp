@@ -57,7 +57,8 @@ void channel_backlog::add_dropping(drop_group& group, std::int64_t bytes) noexce
 
 /// Requires the lock.
 void channel_backlog::update_account() noexcept {
-  account_.set(static_cast<std::size_t>(std::max<std::int64_t>(bytes_, 0)), *this);
+  account_.set(static_cast<std::size_t>(std::max<std::int64_t>(bytes_, 0)), pace::unmeasured,
+               *this);
 }
 
 /// An event is freed only when all its members have dropped it, so the largest one is not enough.

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/http/stream.hpp>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <utility>
@@ -19,7 +20,7 @@ struct client_link {
   /// Leaves most of the stream's capacity to replies.
   static bool has_room(const http::stream& x) {
     const std::lock_guard lock{x.guard_};
-    return x.waiting_.size() + x.in_flight_ < x.capacity_ / 4;
+    return x.waiting_.size() + x.in_flight_ < std::min(x.capacity_, x.default_capacity) / 4;
   }
   /// Unlike `stream::push`, it drops nothing. The caller bounds what waits. An answer may follow
   /// the end of the stream, which a topic can cause while a frame is in flight.
@@ -51,6 +52,7 @@ struct client_link {
     }
     return x.take();
   }
+  static void written_but(http::stream& x, std::size_t bytes) { x.written_but(bytes); }
   static bool is_at_end(const http::stream& x) { return x.at_end(); }
   /// Whether this line is the reply to a frame, or its error.
   static bool is_answer(std::string_view line) noexcept {

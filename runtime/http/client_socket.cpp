@@ -55,11 +55,17 @@ bool client_socket::begin_tls() {
 bool client_socket::receive() {
   if (state_ != input_state::open || !std::exchange(is_readable_, false)) return false;
   if (expected_tls_ && !begin_tls()) return true;
-  if (tls_) last_received_ = server_clock::now();
+  last_received_ = server_clock::now();
   if (link_->read(input_.back()) == transport_status::open) return true;
   const bool is_refused = tls_ && !tls_->is_established() && !tls_->why().empty();
   state_ = is_refused ? input_state::tls_refused : input_state::ended;
   return true;
+}
+
+bool client_socket::peek() {
+  std::optional<char> first;
+  plain_->peek(first);
+  return first.has_value();
 }
 
 bool client_socket::discard() {
@@ -85,10 +91,9 @@ void client_socket::clear_output() noexcept {
   sent_ = 0;
 }
 
-std::size_t client_socket::send() {
+void client_socket::send() {
   if (is_broken_) clear_output();
-  if (!is_writable_ || is_sent()) return 0;
-  const std::size_t before = sent_;
+  if (!is_writable_ || is_sent()) return;
   const auto write = [&](std::string_view part) {
     part = part.substr(0, write_bytes);
     const std::size_t size = part.size();
@@ -98,10 +103,8 @@ std::size_t client_socket::send() {
   if (sent_ < head_.size() || body_.empty()) write(std::string_view{head_}.substr(sent_));
   if (sent_ >= head_.size() && !body_.empty() && !is_broken_)
     write(std::string_view{body_}.substr(sent_ - head_.size()));
-  const std::size_t taken = sent_ - before;
   if (is_broken_ || sent_ == head_.size() + body_.size()) clear_output();
   is_writable_ = is_sent();
-  return taken;
 }
 
 void client_socket::finish() {

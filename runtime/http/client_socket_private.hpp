@@ -55,6 +55,8 @@ class client_socket {
   bool receive();
   /// Reads without decrypting, and keeps nothing. False: nothing has arrived.
   bool discard();
+  /// Whether input is unread. If not, `wait` reports the next change.
+  bool peek();
   /// Whether `discard` has reached the end.
   bool is_drained() const noexcept { return is_drained_; }
 
@@ -62,8 +64,8 @@ class client_socket {
   std::string& output() noexcept { return head_; }
   /// Appends to the output. A large body is not copied.
   void add_body(std::string body);
-  /// Returns how many bytes of the output the transport has taken.
-  std::size_t send();
+  void send();
+  std::size_t unsent_bytes() const noexcept { return head_.size() + body_.size() - sent_; }
   bool is_sent() const {
     return head_.empty() && body_.empty() && (is_broken_ || !link_->has_unsent());
   }
@@ -77,7 +79,7 @@ class client_socket {
   tcp::socket_transport& plain() const noexcept { return *plain_; }
   /// Null unless the client has begun a handshake.
   tcp::tls_transport* tls() const noexcept { return tls_; }
-  /// When encrypted bytes last arrived, even if they completed no record.
+  /// When bytes last arrived, even if they completed no TLS record.
   std::chrono::steady_clock::time_point last_received() const noexcept { return last_received_; }
 
  private:

@@ -33,7 +33,11 @@ connection::connection(server::implementation& home, unique_fd socket, std::stri
       from_this_machine_(is_loopback_peer(peer_)),
       socket_(std::in_place, std::move(socket), peer_, home.network->poller(),
               home.tls ? home.tls_now() : nullptr),
-      reader_(limits().header_bytes, limits().body_bytes) {}
+      reader_(limits().header_bytes, limits().body_bytes) {
+  if (home.budget) socket_->plain().limit_receive_buffer(home.budget->receive_buffers());
+  // Without a budget, output is no better counted here than in the kernel.
+  if (!home.budget || home.ending) socket_->plain().widen_send_buffer();
+}
 
 void connection::begin() {
   turn([this] {
@@ -43,6 +47,7 @@ void connection::begin() {
       if (const auto me = weak.lock()) me->wake();
     });
     expect_request(is_surplus_ ? surplus_time : limits().request_deadline);
+    home_.note_activity(since_);
     if (is_surplus_) phase_ = phase::reading;  // so that a silent client gets a response too
   });
 }
@@ -61,6 +66,9 @@ void connection::wake(const std::lock_guard<std::mutex>& /*inbox_lock*/) {
 void connection::on_ready(detail::io_event what) {
   turn([&] {
     socket_->on_ready(what);
+    if (what == detail::io_event::input && phase_ == phase::handling &&
+        departure_check_ == departure_check::at_input)
+      check_departure();
     if (what != detail::io_event::posted) return;
     inbox_.is_posted = false;
     if (buffers_->is_released() || (records_ && records_->wants_disconnect())) close();
@@ -76,6 +84,7 @@ void connection::advance() {
   if (phase_ == phase::closed) return;
   if (steps == max_steps) wake();
   count_buffers();
+  set_partly_read(phase_ == phase::reading && !is_surplus_);
   socket_->wait(*this, wants_input());
   alarm_.set(next_tick());
 }
@@ -84,7 +93,8 @@ void connection::advance() {
 bool connection::step() {
   if (!socket_->is_sent()) {
     count_buffers();
-    on_sent(socket_->send());
+    socket_->send();
+    if (phase_ == phase::streaming) records_->written_but(socket_->unsent_bytes());
   }
   // A WebSocket may still have to read the client's closing frame.
   if (socket_->is_broken() && phase_ != phase::upgraded && phase_ != phase::draining) close();
@@ -120,14 +130,23 @@ void connection::read_now() {
 
 bool connection::wants_input() const {
   if (phase_ == phase::upgraded) return session_->wants_input();
-  return phase_ != phase::handling && phase_ != phase::responding && phase_ != phase::following_up;
+  if (phase_ == phase::handling) return departure_check_ == departure_check::at_input;
+  return phase_ != phase::responding && phase_ != phase::following_up;
 }
 
 /// Leaves out the part of a request's body that is only reserved.
 void connection::count_buffers() {
   buffers_->set(connection_buffers::part::messages,
                 socket_->buffered_bytes() + reader_.body_size());
+  buffers_->set_pace(buffers_->is_counted() ? pace() : detail::pace::unknown);
   buffers_->enforce();
+}
+
+detail::pace connection::pace() const {
+  if (phase_ == phase::upgraded) return session_->pace(clock::now());
+  if (writing_) return progress_.current_pace();
+  if (phase_ != phase::reading) return detail::pace::unknown;
+  return detail::peer_progress::pace_of_input(clock::now() - socket_->last_received());
 }
 
 void connection::at_work(bool now) noexcept {
@@ -136,39 +155,67 @@ void connection::at_work(bool now) noexcept {
   home_.at_work += now ? 1 : -1;
 }
 
+void connection::set_partly_read(bool now) noexcept {
+  if (std::exchange(is_partly_read_, now) != now) home_.partly_read += now ? 1 : -1;
+}
+
 // ---- deadlines ----------------------------------------------------------------------------------
 
 connection::clock::time_point connection::next_tick() const {
+  constexpr std::chrono::milliseconds pace_interval{500};
+  if (!buffers_->is_counted()) return next_deadline();
+  return std::min(next_deadline(), clock::now() + pace_interval);
+}
+
+connection::clock::time_point connection::next_deadline() const {
   constexpr clock::time_point always{};
   if (phase_ == phase::upgraded) return session_->next_tick();
-  if (phase_ == phase::handling && home_.options.for_anyone) return always;
-  if (phase_ != phase::streaming) return deadline_;
-  if (home_.ending) return always;
-  return writing_ ? deadline_ : last_written_ + limits().stream_pause;
+  if (writing_) return progress_.next_check();
+  if (phase_ == phase::streaming) return last_written_ + limits().stream_pause;
+  const bool polls = phase_ == phase::handling && home_.options.for_anyone &&
+                     departure_check_ == departure_check::at_each_tick;
+  return polls ? always : deadline_;
 }
 
 void connection::on_tick(clock::time_point now) {
   turn([&] {
     if (phase_ == phase::upgraded) return session_->on_tick(now);
-    if (phase_ == phase::streaming && !writing_ && now - last_written_ >= limits().stream_pause) {
-      // Keep-alive: only a write detects a peer that disappeared silently.
-      const bool events = records_->format() == stream_format::event_stream;
-      write_records(events ? ":\n\n" : "\n", false);
+    if (writing_) return check_progress(now);
+    if (phase_ == phase::streaming) {
+      if (now - last_written_ >= limits().stream_pause) keep_stream_alive();
+      return;
     }
-    // A client that does not read must not delay a shutdown.
-    if (phase_ == phase::streaming && home_.ending)
-      deadline_ = std::min(deadline_, now + drain_time);
     if (phase_ == phase::handling) {
       // A response whose task no worker has run yet is in time.
       if (take_reply(now >= deadline_)) return;
-      if (home_.options.for_anyone && has_left()) {
-        report_response(0, now);
-        return close();
-      }
+      if (home_.options.for_anyone) check_departure();
     }
     if (now >= deadline_) read_now();
     if (now >= deadline_ && phase_ != phase::closed) time_out();
   });
+}
+
+void connection::check_progress(clock::time_point now) {
+  progress_.on_checked(socket_->plain().acknowledged_bytes(), now);
+  // A client that does not read must not delay a shutdown.
+  const bool is_ending = phase_ == phase::streaming && home_.ending;
+  if (!progress_.has_stalled_for(is_ending ? drain_time : limits().write_deadline)) return;
+  // Busy workers may not have written what the client has long had room for.
+  if (socket_->plain().is_delivered()) return;
+  has_stalled_ = true;
+  close();
+}
+
+/// A long request costs no system call while its client is silent.
+void connection::check_departure() {
+  if (has_left()) {
+    report_response(0, clock::now());
+    return close();
+  }
+  // Behind unread input, only polling finds the end.
+  departure_check_ = !socket_->peek() ? departure_check::at_input
+                     : socket_->tls() ? departure_check::at_each_tick
+                                      : departure_check::never;
 }
 
 void connection::time_out() {
@@ -202,11 +249,16 @@ std::shared_ptr<connection> connection::retire() {
     unwanted.swap(inbox_.reply);
   }
   at_work(false);
+  set_partly_read(false);
+  if (unwanted) detail::unread_reply<response>::discard(*unwanted);
   if (records_) records_->detach();
-  if (buffers_->is_released()) {
-    socket_->plain().reset_on_close();  // a reset also frees the kernel's buffer
-    home_.on_released(peer_);
-  }
+  // A reset frees the kernel's buffer. Without chunks, only a reset shows that a body is
+  // incomplete.
+  const bool is_incomplete =
+      records_ && !chunked_ && (writing_ || !is_last_write_ || is_stream_cut_);
+  if (buffers_->is_released() || has_stalled_ || is_incomplete) socket_->plain().reset_on_close();
+  if (buffers_->is_released()) home_.on_released(peer_);
+  if (has_stalled_) home_.count_stalled(peer_);
   if (!is_surplus_) --home_.admitted;  // before the client can notice, and connect again
   session_.reset();
   socket_.reset();
@@ -217,12 +269,20 @@ std::shared_ptr<connection> connection::retire() {
   return home_.open.remove(alarm_);  // last, because the server may end as soon as it is empty
 }
 
-void connection::refuse_more() {
+void connection::begin_stop() {
+  turn([this] {
+    socket_->plain().widen_send_buffer();
+    if (phase_ == phase::upgraded) session_->leave();
+    if (phase_ != phase::streaming) return;
+    progress_.start(clock::now());
+    cut_stream();
+  });
+}
+
+void connection::close_if_idle() {
   turn([this] {
     read_now();
     if (phase_ == phase::waiting) close();
-    if (phase_ == phase::streaming) records_->end();
-    if (phase_ == phase::upgraded) session_->leave();
   });
 }
 
@@ -248,10 +308,13 @@ void connection::check_credentials(const std::shared_ptr<const wire::tls_context
 bool connection::is_replaceable(clock::time_point recently) const noexcept {
   if (is_surplus_) return false;
   const bool is_waiting = phase_ == phase::waiting;
-  // Clients that replace each other between requests would spend all their time on handshakes.
-  if (home_.options.for_anyone && home_.tls)
-    return is_waiting && std::max(since_, socket_->last_received()) < recently;
-  if (is_waiting || home_.options.for_anyone) return is_waiting;
+  if (home_.options.for_anyone) {
+    // The next request of a recently active client is probably on its way.
+    if (is_waiting) return std::max(since_, socket_->last_received()) < recently;
+    constexpr std::chrono::seconds replaceable_stall{30};
+    return writing_ && progress_.has_stalled_for(replaceable_stall);
+  }
+  if (is_waiting) return true;
   return phase_ == phase::reading || phase_ == phase::draining ||
          (phase_ == phase::responding && (!is_privileged_ || since_ < recently));
 }
@@ -266,7 +329,9 @@ std::optional<connection::rank> connection::replacement_rank(clock::time_point r
 bool connection::close_if_replaceable(clock::time_point recently) {
   turn([&] {
     read_now();
-    if (is_replaceable(recently)) close();
+    if (!is_replaceable(recently)) return;
+    has_stalled_ = writing_ && home_.options.for_anyone;
+    close();
   });
   return is_closed();
 }

@@ -18,7 +18,20 @@ void connection_buffers::set(part which, std::size_t bytes) {
   if (bytes == counted) return;
   const std::lock_guard lock{mutex_};
   counted = bytes;
-  account_.set(is_released_ ? 0 : std::reduce(bytes_.begin(), bytes_.end()), *this);
+  update_account();
+}
+
+void connection_buffers::set_pace(detail::pace of_client) {
+  if (of_client == pace_) return;
+  const std::lock_guard lock{mutex_};
+  pace_ = of_client;
+  update_account();
+}
+
+void connection_buffers::update_account() {
+  const std::size_t bytes = is_released_ ? 0 : std::reduce(bytes_.begin(), bytes_.end());
+  is_counted_ = bytes > 0;
+  account_.set(bytes, pace_, *this);
 }
 
 void connection_buffers::attach(std::weak_ptr<stream> records) {

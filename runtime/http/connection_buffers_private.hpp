@@ -30,6 +30,9 @@ class connection_buffers final : public detail::buffer_holder,
 
   /// Calls for the same part must not overlap.
   void set(part which, std::size_t bytes);
+  /// Calls must not overlap.
+  void set_pace(detail::pace of_client);
+  bool is_counted() const noexcept { return is_counted_; }
   /// Call it after a part has grown, and without the lock of any stream.
   void enforce() const { account_.enforce(); }
   /// A release empties this stream at once, because its producer can outrun the connection.
@@ -39,8 +42,11 @@ class connection_buffers final : public detail::buffer_holder,
   bool is_released() const noexcept { return is_released_; }
 
  private:
+  void update_account();
+
   const std::function<void()> close_;
-  std::atomic<bool> is_released_{false};
+  std::atomic<bool> is_released_{false}, is_counted_{false};
+  detail::pace pace_ = detail::pace::unknown;
   std::mutex mutex_;
   detail::buffer_budget::account account_;
   std::array<std::size_t, 3> bytes_{};  ///< by part

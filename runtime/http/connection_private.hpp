@@ -36,8 +36,9 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
   void begin();
   void on_ready(detail::io_event what) override;
   void on_tick(clock::time_point now);
-  /// Closes it if it is idle. A stream's client gets what is buffered and then the end.
-  void refuse_more();
+  /// The server begins to stop. A stream's client gets what is buffered, and nothing more.
+  void begin_stop();
+  void close_if_idle();
   /// Writes a response that has already arrived, as far as the kernel takes it, and closes.
   void stop();
   /// Closes it if its certificate, or the token of its stream, has been withdrawn.
@@ -74,6 +75,9 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
     std::atomic<bool> has_reply{false}, is_posted{false};
   };
 
+  /// How the server finds out that the client has left while its request is being handled.
+  enum class departure_check : std::uint8_t { at_each_tick, at_input, never };
+
   /// How long a connection stays open for a silent client after its last response.
   static constexpr std::chrono::milliseconds drain_time{1'000};
 
@@ -87,7 +91,11 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
   void read_now();
   bool wants_input() const;
   clock::time_point next_tick() const;
+  clock::time_point next_deadline() const;
   void count_buffers();
+  detail::pace pace() const;
+  void check_progress(clock::time_point now);
+  void check_departure();
   void wake();
   void wake(const std::lock_guard<std::mutex>& inbox_lock);
   void close() noexcept { phase_ = phase::closed; }
@@ -96,6 +104,7 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
   bool is_replaceable(clock::time_point recently) const noexcept;
   bool has_left() const noexcept;
   void at_work(bool now) noexcept;
+  void set_partly_read(bool now) noexcept;
 
   // connection_requests.cpp: from the first byte to the handler.
   void expect_request(std::chrono::milliseconds within);
@@ -122,15 +131,17 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
   void refuse(unsigned status, std::string_view error, std::string_view hint);
   void refuse_surplus();
   void respond(response&& answer, bool keep);
+  bool fits_memory(const response& answer) const;
   void report_response(unsigned status, clock::time_point now) const;
   void begin_write(clock::time_point now);
-  void on_sent(std::size_t bytes);
   void on_written();
   void after_response();
   void drain();
   bool discard_input();
   void attach_stream();
   void upgrade(std::shared_ptr<stream> lines);
+  void cut_stream();
+  void keep_stream_alive();
   bool continue_stream();
   void write_records(std::string records, bool last);
 
@@ -163,7 +174,10 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
   std::function<void()> afterwards_;
   bool writing_ = false;  ///< a response, or records of a stream
   bool is_last_write_ = false;  ///< of a stream
-  std::size_t sent_in_time_ = 0;  ///< bytes since `deadline_` was set for a write
+  bool is_stream_cut_ = false;  ///< it has ended without its producer's `end`
+  bool is_partly_read_ = false, has_stalled_ = false;
+  departure_check departure_check_ = departure_check::at_each_tick;
+  detail::peer_progress progress_;
   clock::time_point last_written_{};
   std::size_t stream_input_ = 0;  ///< bytes that the client has sent during a stream
 };

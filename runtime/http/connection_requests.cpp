@@ -102,6 +102,10 @@ void connection::parse() {
     used += reader_.feed(input.substr(used), failed);
     with_body_ = reader_.head().method() != "HEAD";
     if (failed == bhttp::error::need_more) break;
+    if (failed == bhttp::error::header_limit && reader_.head().method().empty() &&
+        input.substr(0, limits().header_bytes).find('\n') == input.npos)
+      return refuse(414, "the request's target is too long",
+                    "at most " + std::to_string(limits().header_bytes) + " bytes with all headers");
     if (failed == bhttp::error::header_limit)
       return refuse(431, "the request's header is too large",
                     "at most " + std::to_string(limits().header_bytes) + " bytes");
@@ -240,6 +244,7 @@ void connection::hand_over_for_later(request&& asked) {
     return respond(origin_policy{}.finish_refusal(traits, {.status = 503}, false), false);
   }
   phase_ = phase::handling;
+  departure_check_ = departure_check::at_each_tick;  // most requests end before the first one
   deadline_ = clock::now() + home_.options.answer_within;
   way_back back;
   back.to_ = weak_from_this();

@@ -3,6 +3,7 @@
 #include <coppice/runtime/http/connection_private.hpp>
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/message_private.hpp>
+#include <coppice/runtime/http/sole_owner_private.hpp>
 
 #include <algorithm>
 #include <array>
@@ -18,6 +19,7 @@ bool way_back::wanted() const noexcept { return !to_.expired(); }
 
 void way_back::operator()(response answer) const {
   if (const auto client = to_.lock()) client->deliver(number_, answer);
+  detail::unread_reply<response>::discard(answer);
 }
 
 /// The response is formatted and written in a task of its own, and so outside a listener's actor.
@@ -96,20 +98,33 @@ void connection::respond(response&& answer, bool keep) {
     answer = adapted(
         refusal(500, "the handler returned the invalid status " + std::to_string(answer.status)));
   }
+  if (!fits_memory(answer)) {
+    answer = refusal(503, "the node has too little memory for this response", "try again later");
+    answer.headers.emplace_back("Retry-After", "1");
+    answer = adapted(std::move(answer));
+  }
+  home_.note_activity(since_);
   report_response(reported_status(answer), since_);
   const bool has_content = allows_content(answer.status), streamed = has_content && answer.records;
   if (!has_content) answer.body.clear();
   if (answer.records && !(with_body_ && has_content)) std::exchange(answer.records, nullptr)->end();
-  keep_ = keep && !answer.records && !home_.ending;
+  keep_ = keep && !answer.records && home_.keeps_connections();
   append_head(socket_->output(), answer,
               {.streamed = streamed, .chunked = chunked_, .keep_alive = keep_}, std::time(nullptr));
   begin_write(since_);
   records_ = std::move(answer.records);
   if (!records_) return socket_->add_body(with_body_ ? std::move(answer.body) : std::string{});
   phase_ = phase::streaming;
-  if (home_.ending) records_->end();
+  if (home_.ending) cut_stream();
   attach_stream();
   write_records(std::move(answer.body), false);
+}
+
+/// A client can repeat a GET, so a refusal is better for it and for others than a later reset.
+bool connection::fits_memory(const response& answer) const {
+  constexpr std::size_t taken_by_kernel = std::size_t{128} * 1024;
+  return answer.body.size() <= taken_by_kernel || !home_.budget || answer.records ||
+         reader_.head().method() != "GET" || home_.budget->make_room(answer.body.capacity());
 }
 
 void connection::report_response(unsigned status, clock::time_point now) const {
@@ -119,14 +134,8 @@ void connection::report_response(unsigned status, clock::time_point now) const {
 
 void connection::begin_write(clock::time_point now) {
   writing_ = true;
-  sent_in_time_ = 0;
-  deadline_ = now + limits().write_deadline;
-}
-
-/// A large response has the write deadline for each of its parts.
-void connection::on_sent(std::size_t bytes) {
-  sent_in_time_ += bytes;
-  if (writing_ && sent_in_time_ >= client_socket::write_bytes) begin_write(clock::now());
+  deadline_ = clock::time_point::max();
+  progress_.start(now);
 }
 
 void connection::on_written() {
@@ -143,7 +152,7 @@ void connection::on_written() {
 }
 
 void connection::after_response() {
-  if (keep_ && !home_.ending) expect_request(limits().idle);
+  if (keep_ && !home_.refuses_requests) expect_request(limits().idle);
   else drain();
 }
 
@@ -168,14 +177,17 @@ bool connection::discard_input() {
 void connection::attach_stream() {
   buffers_->attach(records_);
   // The connection detaches the stream before it ends.
-  records_->attach(limits().stream_bytes, buffers_, [this] { wake(); });
+  records_->attach(limits().stream_bytes, home_.budget ? detail::spare_output_bytes : 0, buffers_,
+                   [this] { wake(); });
   if (records_->wants_disconnect()) wake();
 }
 
 void connection::upgrade(std::shared_ptr<stream> lines) {
-  if (!socket_->input().empty())  // RFC 6455, 4.1
+  if (!socket_->input().empty()) {  // RFC 6455, 4.1
+    lines->abandon();
     return refuse(400, "data has arrived before the end of the WebSocket handshake",
                   "wait for the response");
+  }
   phase_ = phase::upgraded;
   report_response(101, since_);
   records_ = std::move(lines);
@@ -184,6 +196,20 @@ void connection::upgrade(std::shared_ptr<stream> lines) {
   attach_stream();
   reader_.restart();
   if (home_.ending) session_->leave();
+}
+
+/// The client of an event stream reconnects after any end. Others must not take a part for the
+/// whole.
+void connection::cut_stream() {
+  if (records_->interrupt() && records_->format() != stream_format::event_stream)
+    is_stream_cut_ = true;
+}
+
+void connection::keep_stream_alive() {
+  constexpr int pointers_of_buffers = 1;
+  if (is_sole_owner(records_, pointers_of_buffers)) return cut_stream();
+  // Only a write detects a peer that has disappeared silently.
+  write_records(records_->format() == stream_format::event_stream ? ":\n\n" : "\n", false);
 }
 
 bool connection::continue_stream() {
@@ -198,16 +224,14 @@ bool connection::continue_stream() {
   if (std::exchange(writing_, false)) last_written_ = clock::now();
   if (is_last_write_) {
     records_->detach();
-    on_written();
+    if (is_stream_cut_ && !chunked_) close();
+    else on_written();
     return true;
   }
   records_->written();
   std::string records = records_->take();
   const bool last = records_->at_end();
-  if (records.empty() && !last) {
-    deadline_ = clock::time_point::max();
-    return false;
-  }
+  if (records.empty() && !last) return false;
   write_records(std::move(records), last);
   return true;
 }
@@ -219,7 +243,7 @@ void connection::write_records(std::string records, bool last) {
     socket_->output() += size.data();
     records += "\r\n";
   }
-  if (last && chunked_) records += "0\r\n\r\n";
+  if (last && chunked_ && !is_stream_cut_) records += "0\r\n\r\n";
   socket_->add_body(std::move(records));
   is_last_write_ = last;
   begin_write(clock::now());

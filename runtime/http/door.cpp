@@ -33,9 +33,6 @@ namespace {
 
 /// The limit for request headers. Browsers send up to 16 KiB of cookies to some sites.
 constexpr std::size_t header_bytes = std::size_t{32} * 1024;
-/// Longer than the idle timeout of proxies, so the proxy closes first and never writes to a closed
-/// connection.
-constexpr milliseconds kept_open{75'000};
 
 const door_options& checked(const door_options& o) {
   const auto refuse = [](const std::string& text) {
@@ -46,9 +43,14 @@ const door_options& checked(const door_options& o) {
     refuse("connections are " + std::to_string(o.connections) + ": choose 1 to 60000");
   if (o.in_hand < 1 || o.in_hand > most)
     refuse("`max_in_flight` (`in_hand`) is " + std::to_string(o.in_hand) + ": choose 1 to 60000");
-  if (o.deadline < milliseconds{10} || o.deadline > std::chrono::hours{24})
-    refuse("deadline is " + std::to_string(o.deadline.count()) +
-           " ms: choose 10 ms to 86400000 ms (24 h)");
+  for (const auto& [name, time] : {std::pair{"deadline", o.deadline},
+                                   {"idle_timeout", o.idle_timeout},
+                                   {"stall_timeout", o.stall_timeout}})
+    if (time < milliseconds{10} || time > std::chrono::hours{24})
+      refuse(name + (" is " + std::to_string(time.count())) +
+             " ms: choose 10 ms to 86400000 ms (24 h)");
+  if (o.stream_bytes > std::size_t{4} << 30)
+    refuse("stream_bytes is " + std::to_string(o.stream_bytes) + ": choose at most 4 GiB");
   if (o.max_wait < milliseconds{0} || o.max_wait > std::chrono::hours{24})
     refuse("max_wait is " + std::to_string(o.max_wait.count()) +
            " ms: choose 1 ms to 86400000 ms (24 h), or 0 to wait until the deadline");
@@ -62,7 +64,9 @@ server_options for_anyone(const door_options& o) {
   s.limits.body_bytes = o.body_bytes;
   s.limits.connections = o.connections;
   s.limits.request_deadline = o.deadline;
-  s.limits.idle = kept_open;
+  s.limits.idle = o.idle_timeout;
+  s.limits.write_deadline = o.stall_timeout;
+  s.limits.stream_bytes = o.stream_bytes;
   s.for_anyone = true;
   s.answer_within = o.deadline;
   s.tls_certificate = o.tls_certificate;
@@ -79,22 +83,18 @@ constexpr milliseconds crowded_time{10'000};
 /// How many preflights of allowed origins may be in flight beyond `max_in_flight`.
 constexpr std::uint32_t extra_preflights = 32;
 
-/// Counts the clients that are disconnected for lack of memory, and logs one every 10 s.
-auto release_reporter(const door& listener, detail::cell& here) {
-  detail::metric_series& closes = here.home().metrics.own(
-      detail::metric_kind::counter, "coppice_http_low_memory_closes_total",
-      "Connections that were reset because their buffers did not fit the node's memory limit.",
-      {{"door", here.path()}});
-  return [&listener, &closes,
+/// Counts the clients that are reset for one reason, and logs one every 10 s.
+auto reset_reporter(const door& listener, detail::cell& here, const char* metric, const char* help,
+                    const char* warning) {
+  detail::metric_series& closes =
+      here.home().metrics.own(detail::metric_kind::counter, metric, help, {{"door", here.path()}});
+  return [&listener, &closes, warning,
           quiet_until =
               std::make_shared<std::atomic<server_clock::time_point>>()](const std::string& peer) {
     closes.add(1);
     if (server_clock::now() < quiet_until->load()) return;
     quiet_until->store(server_clock::now() + std::chrono::seconds{10});
-    log(listener, log_level::warning,
-        "resets the connections with the largest buffers to stay within the node's memory limit; "
-        "look for stalled clients, or raise the limit",
-        {{"peer", peer}});
+    log(listener, log_level::warning, warning, {{"peer", peer}});
   };
 }
 
@@ -206,7 +206,16 @@ door::door(const door_options& options, ref<request> to)
   if (!cell_->home().has_virtual_time())
     hosted.network = detail::socket_registry::thread_of(cell_->home());
   hosted.budget = detail::buffer_budget::of(cell_->home());
-  hosted.on_released = release_reporter(*this, *cell_);
+  hosted.drains = &detail::drain_board::of(cell_->home());
+  hosted.on_released = reset_reporter(
+      *this, *cell_, "coppice_http_low_memory_closes_total",
+      "Connections that were reset because their buffers did not fit the node's memory limit.",
+      "resets the connections with the largest buffers to stay within the node's memory limit; "
+      "look for stalled clients, or raise the limit");
+  hosted.on_stalled = reset_reporter(
+      *this, *cell_, "coppice_http_stalled_closes_total",
+      "Connections that were reset because their client had stopped reading a response.",
+      "resets a client that has stopped reading its response; see `stall_timeout`");
   server_->start().value();
   wire::watch_credentials(*cell_, {{}, options_.tls_certificate, options_.tls_key});
   log(*this, "listens", {{"address", server_->address()}});
@@ -223,8 +232,20 @@ void door::on(const door_bell&) { serve(); }
 
 /// After a crash, requests in flight get no response; their connections are closed.
 task<> door::stopping(const exit_reason& why) {
+  server::implementation& hosted = *server_->impl_;
+  // A request that starts in the second half of the time might not get its response.
+  const detail::tick time = cell_->shutdown_ms(), begin = cell_->now();
+  const detail::tick serve_until = begin + time / 2, read_until = begin + time - time / 10;
+  hosted.begin_stop();
+  for (serve(); why.clean() && cell_->now() < serve_until && hosted.expects_requests(); serve()) {
+    auto moment = pause(drain_poll_interval);
+    co_await moment;
+  }
   server_->refuse_more();
-  for (serve(); why.clean() && !server_->all_answered(); serve()) {
+  const auto is_busy = [&] {
+    return !server_->all_answered() || (hosted.partly_read > 0 && cell_->now() < read_until);
+  };
+  for (serve(); why.clean() && is_busy(); serve()) {
     auto moment = pause(drain_poll_interval);
     co_await moment;
   }
@@ -326,6 +347,11 @@ bool door::start(arrival a) {
   }
   if (!admission_->may_start(detail::priority_level::normal, cell_->deadline_in(left.count()),
                              waiting_requests_->size())) {
+    shed(a);
+    return false;
+  }
+  if (server_->impl_->budget->is_exhausted()) {
+    admission_->report_refusal(detail::priority_level::normal);
     shed(a);
     return false;
   }

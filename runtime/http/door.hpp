@@ -43,6 +43,14 @@ struct door_options {
   /// PEM files: the certificate followed by its intermediates, and the key without a passphrase.
   /// If set, the port serves only TLS 1.3. New connections use replaced files.
   std::string tls_certificate{}, tls_key{};
+  /// How long a connection stays open between requests. It must exceed the idle time of a proxy in
+  /// front of the listener. 10 ms to 24 h.
+  std::chrono::milliseconds idle_timeout{620'000};
+  /// Resets a client that has acknowledged none of its waiting output for this long. 10 ms to 24 h.
+  std::chrono::milliseconds stall_timeout{240'000};
+  /// How far the client of a stream or WebSocket may fall behind, in addition to 4 MiB. Up to 4
+  /// GiB.
+  std::size_t stream_bytes = std::size_t{1024} * 1024;
 };
 
 /// An HTTP listener's address and counters. Its standard name is `listener_state`.
@@ -80,9 +88,9 @@ struct door_bell {};
 /// most others to 500 with a number that is logged with the cause. docs/concepts/http.md has the
 /// exact rules.
 ///
-/// On stop, the listener accepts no new requests, and exits when those in flight are answered or
-/// its `shutdown` time expires. A rolling restart therefore loses no request that has fully
-/// arrived.
+/// On stop, the listener accepts no new connections, and answers each client's next request with
+/// `Connection: close`. It exits when its clients are quiet and all requests are answered, or when
+/// its `shutdown` time expires. A rolling restart behind a proxy therefore loses no request.
 ///
 /// It serves HTTP/1.1, optionally over TLS. Use a reverse proxy for static files and the other
 /// needs of a public site.

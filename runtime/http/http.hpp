@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/unread_reply.hpp>
 #include <coppice/actors/result.hpp>
 #include <coppice/runtime/http/stream.hpp>
 
@@ -88,7 +89,7 @@ struct limits {
   std::chrono::milliseconds request_deadline{10'000};
   /// Between requests.
   std::chrono::milliseconds idle{30'000};
-  /// For a client to take a response, or what waits for it on a stream.
+  /// For a client to acknowledge any byte of a response or a stream that waits for it.
   std::chrono::milliseconds write_deadline{30'000};
   std::size_t stream_bytes = std::size_t{1024} * 1024;  ///< that wait for one streaming client
   /// On a stream without news something is written so often, which finds a client that is gone, and
@@ -197,7 +198,7 @@ class server {
   /// The address with the port in use, once started: `127.0.0.1:38123`.
   std::string address() const;
   /// Listens no more, and closes connections that wait for nothing. Requests that have reached the
-  /// handler are answered, others are refused with 503. Streams end.
+  /// handler are answered, others are refused with 503. Streams end; see `stream`.
   void refuse_more();
   /// Of requests that are answered later: all answers have been written.
   bool all_answered() const noexcept;
@@ -214,3 +215,11 @@ class server {
 };
 
 }  // namespace coppice::http
+
+/// A stream whose response is never sent must become `closed`.
+template <>
+struct coppice::detail::unread_reply<coppice::http::response> {
+  static void discard(http::response& unsent) noexcept {
+    if (unsent.records) unsent.records->abandon();
+  }
+};

@@ -33,6 +33,14 @@ struct listener_options {
   /// PEM files: the certificate followed by its intermediates, and the key without a passphrase.
   /// If set, the port serves only TLS 1.3. New connections use replaced files.
   std::string tls_certificate{}, tls_key{};
+  /// How long a connection stays open between requests. It must exceed the idle time of a proxy in
+  /// front of the listener. 10 ms to 24 h.
+  std::chrono::milliseconds idle_timeout{620'000};
+  /// Resets a client that has acknowledged none of its waiting output for this long. 10 ms to 24 h.
+  std::chrono::milliseconds stall_timeout{240'000};
+  /// How far the client of a stream or WebSocket may fall behind, in addition to 4 MiB. Up to 4
+  /// GiB.
+  std::size_t stream_bytes = std::size_t{1024} * 1024;
 
   operator door_options() const {
     return {.address = address,
@@ -42,7 +50,10 @@ struct listener_options {
             .deadline = deadline,
             .max_wait = max_wait,
             .tls_certificate = tls_certificate,
-            .tls_key = tls_key};
+            .tls_key = tls_key,
+            .idle_timeout = idle_timeout,
+            .stall_timeout = stall_timeout,
+            .stream_bytes = stream_bytes};
   }
 };
 

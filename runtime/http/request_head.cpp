@@ -44,10 +44,14 @@ void request_head::retarget(std::string_view host, std::string_view target) {
 }
 
 bool request_head::keeps_alive() const {
-  const std::string_view value = first(field::connection);
-  if (value.empty()) return is_1_1_;
-  boost::beast::http::token_list tokens{{value.data(), value.size()}};
-  return is_1_1_ ? !tokens.exists("close") : tokens.exists("keep-alive");
+  const auto has_option = [this](const char* option) {
+    return std::ranges::any_of(fields_, [&](const entry& x) {
+      if (x.id != field::connection) return false;
+      const std::string_view value = view(x.value);
+      return boost::beast::http::token_list{{value.data(), value.size()}}.exists(option);
+    });
+  };
+  return !has_option("close") && (is_1_1_ || has_option("keep-alive"));
 }
 
 std::size_t request_head::count(field id) const noexcept {

@@ -33,11 +33,6 @@ class request_head {
   /// Empty if there is no such field.
   std::string_view first(field id) const noexcept;
   std::string_view last(field id) const noexcept;
-  /// Calls `visit(name, value)` for each field, in their order. The names are in lower case.
-  template <class Visit>
-  void each_field(Visit visit) const {
-    for (const entry& x : fields_) visit(view(x.name), view(x.value));
-  }
   /// Sets only `method`, `accept` and `headers`. A HEAD becomes a GET.
   request to_request() const;
 

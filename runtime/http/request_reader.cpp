@@ -9,6 +9,7 @@ namespace coppice::http {
 
 void request_reader::restart() {
   head_.clear();
+  head_bytes_ = 0;
   std::string{}.swap(body_);  // an assignment would keep its memory
   parser_.emplace(*this);
   parser_->header_limit(static_cast<std::uint32_t>(header_bytes_));
@@ -21,7 +22,16 @@ std::size_t request_reader::feed(std::string_view bytes, error_code& failed) {
     failed = boost::beast::http::error::need_more;
     return 0;
   }
-  return parser_->put(boost::asio::const_buffer{bytes.data(), bytes.size()}, failed);
+  if (has_head())
+    return parser_->put(boost::asio::const_buffer{bytes.data(), bytes.size()}, failed);
+  // Beast applies its limit only to the input of one call.
+  const std::size_t room = header_bytes_ - head_bytes_;
+  const std::size_t used = parser_->put(boost::asio::buffer(bytes.data(), bytes.size()), failed);
+  const bool needs_more = failed == boost::beast::http::error::need_more;
+  if (needs_more ? bytes.size() >= room : !failed && used > room)
+    failed = boost::beast::http::error::header_limit;
+  head_bytes_ += std::min(used, room);
+  return used;
 }
 
 void request_reader::parser::on_request_impl(boost::beast::http::verb, text method, text target,

@@ -74,6 +74,7 @@ class request_reader {
   };
 
   const std::size_t header_bytes_, body_bytes_;
+  std::size_t head_bytes_ = 0;  ///< that were used so far
   request_head head_;
   std::string body_;
   std::optional<parser> parser_;  ///< never empty; Beast's parser cannot be reset

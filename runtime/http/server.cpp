@@ -5,7 +5,9 @@
 #include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/target_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
+#include <coppice/runtime/tcp/descriptor_reserve_private.hpp>
 
+#include <fcntl.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -23,7 +25,13 @@ using boost::system::error_code;
 
 namespace {
 
+using namespace std::chrono_literals;
+
 constexpr std::size_t max_surplus_connections = 64;
+/// A client that was active this recently is probably sending its next request.
+constexpr std::chrono::seconds recent{1};
+/// A round trip to a proxy takes less.
+constexpr std::chrono::milliseconds handshake_time{20};
 
 /// `address:port`, as in a URL.
 std::string as_text(const asio::ip::tcp::endpoint& at) {
@@ -109,7 +117,17 @@ bool server::implementation::may_accept() {
 
 void server::implementation::admit(unique_fd socket, std::string peer) {
   counted.connections.fetch_add(1, std::memory_order_relaxed);
-  const bool is_surplus = admitted >= options.limits.connections && !make_room();
+  // The ports for health checks and commands are what the reserve is for.
+  lacks_descriptors = budget && tcp::is_reserved_descriptor(socket.get(), tcp::reserve::quarter);
+  const std::size_t limit = lacks_descriptors ? admitted.load() : options.limits.connections;
+  const bool is_surplus = admitted >= limit && !make_room(limit);
+  if (lacks_descriptors) report_lack_of_descriptors();
+  // The reserve begins at a number, so the client must take the number that has become free.
+  if (const int lower = lacks_descriptors ? ::fcntl(socket.get(), F_DUPFD_CLOEXEC, 0) : -1;
+      lower >= 0) {
+    unique_fd copy{lower};
+    if (lower < socket.get()) socket = std::move(copy);
+  }
   if (is_surplus) {
     counted.refused.fetch_add(1, std::memory_order_relaxed);
     if (options.on_response && !options.tls) options.on_response(503, {});
@@ -131,10 +149,19 @@ void server::implementation::admit(unique_fd socket, std::string peer) {
   keep_time();
 }
 
+void server::implementation::report_lack_of_descriptors() {
+  const auto now = server_clock::now();
+  if (now < next_descriptor_warning) return;
+  next_descriptor_warning = now + std::chrono::minutes{1};
+  tell(
+      "too few file descriptors are left for further connections; raise `ulimit -Hn` or "
+      "LimitNOFILE");
+}
+
 /// False: new clients must wait in the kernel's backlog until a surplus connection is answered.
 bool server::implementation::make_room_to_refuse() {
   std::erase_if(surplus, [](const std::weak_ptr<connection>& x) { return x.expired(); });
-  return surplus.size() < max_surplus_connections ||
+  return surplus.size() < max_surplus_connections / (lacks_descriptors ? 8 : 1) ||
          std::ranges::any_of(surplus, [](const std::weak_ptr<connection>& x) {
            const auto client = x.lock();
            return client && client->close_if_draining();
@@ -143,8 +170,8 @@ bool server::implementation::make_room_to_refuse() {
 
 /// A client that waits for nothing loses its place: a client that keeps connections open, or opens
 /// them to block others, must not keep the monitoring out.
-bool server::implementation::make_room() {
-  const auto recently = server_clock::now() - std::chrono::seconds{1};
+bool server::implementation::make_room(std::size_t limit) {
+  const auto recently = server_clock::now() - recent;
   // A worker may read a request on the chosen connection before it is closed.
   for (int attempts = 8; attempts > 0; --attempts) {
     std::shared_ptr<connection> oldest;
@@ -155,7 +182,7 @@ bool server::implementation::make_room() {
       oldest = client;
       lowest = *rank;
     }
-    if (admitted < options.limits.connections) return true;
+    if (admitted < limit) return true;
     if (!oldest) return false;
     if (oldest->close_if_replaceable(recently)) return true;
   }
@@ -181,6 +208,33 @@ void server::implementation::keep_time() {
     if (std::exchange(is_accept_paused, false)) acceptor->run();
     if (open.size() > 0) keep_time();
   });
+}
+
+void server::implementation::note_activity(server_clock::time_point now) noexcept {
+  // All workers read this value, so few may write it.
+  if (now - last_activity.load(std::memory_order_relaxed) > server_clock::tick)
+    last_activity.store(now, std::memory_order_relaxed);
+}
+
+void server::implementation::count_stalled(const std::string& peer) {
+  counted.timeouts.fetch_add(1, std::memory_order_relaxed);
+  if (on_stalled) on_stalled(peer);
+}
+
+void server::implementation::begin_stop() {
+  if (ending.exchange(true) || !is_running) return;
+  asio::post(network->io(), [this] {
+    acceptor->refuse_new();
+    for (const auto& client : open.all()) client->begin_stop();
+    const bool is_in_use = server_clock::now() - last_activity.load() < recent;
+    handshakes_until = std::chrono::steady_clock::now() + (is_in_use ? handshake_time : 0ms);
+  });
+}
+
+/// A proxy picks any connection of its pool, so all count as active while the server is.
+bool server::implementation::expects_requests() const noexcept {
+  return std::chrono::steady_clock::now() < handshakes_until.load() || partly_read > 0 ||
+         (admitted > 0 && server_clock::now() - last_activity.load() < recent);
 }
 
 void server::implementation::close_all() {
@@ -260,7 +314,7 @@ std::string server::address() const { return impl_->bound; }
 
 void server::refuse_more() {
   implementation& me = *impl_;
-  me.ending = true;
+  me.begin_stop();
   // A listener's workers keep reading until its network thread has closed the connections. Those
   // requests are answered, because a load balancer retries after a closed connection, but not
   // after a 503.
@@ -269,8 +323,9 @@ void server::refuse_more() {
   else me.refuses_requests = true;
   if (!me.is_running) return;
   asio::post(me.network->io(), [&me, keeps_serving] {
+    me.acceptor->refuse_new();
     me.acceptor->close();
-    for (const auto& client : me.open.all()) client->refuse_more();
+    for (const auto& client : me.open.all()) client->close_if_idle();
     me.refuses_requests = true;
     if (keeps_serving) --me.at_work;
   });

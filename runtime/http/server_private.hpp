@@ -4,6 +4,7 @@
 #include <coppice/runtime/base/alarm_table_private.hpp>
 #include <coppice/runtime/base/buffer_budget_private.hpp>
 #include <coppice/runtime/base/unique_fd_private.hpp>
+#include <coppice/runtime/cluster/drain_board_private.hpp>
 #include <coppice/runtime/http/http.hpp>
 #include <coppice/runtime/tcp/network_thread_private.hpp>
 #include <coppice/runtime/wire/listener_private.hpp>
@@ -57,9 +58,19 @@ struct server::implementation {
   response answer(const request& asked) const;
   bool may_accept();
   void admit(unique_fd socket, std::string peer);
-  bool make_room();
+  /// False: `limit` connections remain open.
+  bool make_room(std::size_t limit);
   bool make_room_to_refuse();
+  void report_lack_of_descriptors();
   void keep_time();
+  /// Refuses new connections and ends the streams. Requests are still served, each as the last of
+  /// its connection.
+  void begin_stop();
+  /// After `begin_stop`: whether a request is probably on its way.
+  bool expects_requests() const noexcept;
+  bool keeps_connections() const noexcept { return !ending && !(drains && drains->is_draining()); }
+  void note_activity(std::chrono::steady_clock::time_point now) noexcept;
+  void count_stalled(const std::string& peer);
   void close_all();
   /// Calls a response's `afterwards`. The calls never overlap, and none runs on a worker.
   void follow_up(std::function<void()> call);
@@ -77,6 +88,8 @@ struct server::implementation {
   std::shared_ptr<detail::buffer_budget> budget;  ///< null: buffers are not counted
   /// Gets the address of each client that the budget has disconnected.
   std::function<void(const std::string&)> on_released;
+  std::function<void(const std::string&)> on_stalled;  ///< likewise for one that has not read
+  const detail::drain_board* drains = nullptr;
 
   bool owns_network = false;
   std::atomic<bool> is_running{false};
@@ -91,8 +104,9 @@ struct server::implementation {
   bool keeping_time = false;
   bool is_accept_paused = false;  ///< until the next tick
   bool stopping = false;
+  bool lacks_descriptors = false;  ///< as of the last new connection
   bool is_token_unreadable = false;
-  std::chrono::steady_clock::time_point next_credential_check{};
+  std::chrono::steady_clock::time_point next_credential_check{}, next_descriptor_warning{};
   std::vector<std::weak_ptr<connection>> surplus;  ///< above the limit, and will be refused
 
   // For any thread.
@@ -104,6 +118,12 @@ struct server::implementation {
   /// idle connections.
   std::atomic<bool> refuses_requests{false};
   std::atomic<int> at_work{0};  ///< connections with a request that is answered later
+  std::atomic<int> partly_read{0};  ///< connections with an incomplete request
+  /// Roughly, of the last new connection or response.
+  std::atomic<std::chrono::steady_clock::time_point> last_activity{};
+  /// Until then, a stopping server may get connections whose handshakes had begun.
+  std::atomic<std::chrono::steady_clock::time_point> handshakes_until{
+      std::chrono::steady_clock::time_point::max()};
   std::atomic<std::size_t> queued_follow_ups{0};
   std::mutex handling_mutex;  ///< for starting that thread
   /// One thread, which runs `handle`, or a listener's `follow_up` calls.

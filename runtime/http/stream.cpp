@@ -3,6 +3,8 @@
 
 #include <coppice/runtime/http/connection_buffers_private.hpp>
 
+#include <algorithm>
+#include <limits>
 #include <utility>
 
 namespace coppice::http {
@@ -32,7 +34,7 @@ void stream::discard_waiting() {
 
 bool stream::push(std::string_view record) {
   std::unique_lock lock{guard_};
-  if (ended_ || detached_) return false;
+  if (ended_ || detached_ || is_abandoned_) return false;
   const std::size_t used = waiting_.size() + in_flight_;
   if (used > 0 && used + record.size() > capacity_) {
     ++lost_;
@@ -53,10 +55,18 @@ void stream::finish_push(std::unique_lock<std::mutex> lock) {
   if (buffers) buffers->enforce();
 }
 
-void stream::end() {
-  std::lock_guard lock{guard_};
-  ended_ = true;
+void stream::end() { interrupt(); }
+
+bool stream::interrupt() {
+  const std::lock_guard lock{guard_};
+  const bool had_ended = std::exchange(ended_, true);
   if (wake_ && in_flight_ == 0) wake_();
+  return !had_ended;
+}
+
+void stream::abandon() {
+  const std::lock_guard lock{guard_};
+  is_abandoned_ = !wake_;
 }
 
 void stream::disconnect() {
@@ -74,7 +84,7 @@ bool stream::wants_disconnect() const {
 
 bool stream::closed() const {
   std::lock_guard lock{guard_};
-  return ended_ || detached_;
+  return ended_ || detached_ || is_abandoned_;
 }
 
 bool stream::caught_up() const {
@@ -82,10 +92,13 @@ bool stream::caught_up() const {
   return waiting_.empty() && in_flight_ == 0;
 }
 
-void stream::attach(std::size_t capacity, std::shared_ptr<connection_buffers> buffers,
-                    std::function<void()> wake) {
+void stream::attach(std::size_t capacity, std::size_t spare_bytes,
+                    std::shared_ptr<connection_buffers> buffers, std::function<void()> wake) {
   std::lock_guard lock{guard_};
-  capacity_ = capacity;
+  capacity_ = capacity_ == default_capacity ? capacity : std::max(capacity_, capacity);
+  // A program may pass the largest value to mean no limit.
+  capacity_ = std::min(capacity_, std::numeric_limits<std::size_t>::max() / 2) + spare_bytes;
+  is_abandoned_ = false;
   wake_ = std::move(wake);
   buffers_ = std::move(buffers);
   count_waiting();
@@ -106,6 +119,11 @@ std::string stream::take() {
   std::string taken = std::exchange(waiting_, {});
   count_waiting();
   return taken;
+}
+
+void stream::written_but(std::size_t bytes) {
+  const std::lock_guard lock{guard_};
+  if (bytes > 0) in_flight_ = std::min(in_flight_, bytes);
 }
 
 void stream::written() {

@@ -11,7 +11,9 @@
 
 namespace coppice::detail {
 struct client_link;
-}
+template <class Reply>
+struct unread_reply;
+}// namespace coppice::detail
 
 /// A response without an end: records for one client, written by whatever thread has changes to
 /// report.
@@ -24,9 +26,13 @@ struct client_link;
 /// out, and the client is told how many records it has missed, at the place where they are
 /// missing: `{"lost":12}`. The producer is told too, and may send the whole state once the
 /// client has caught up.
+///
+/// Only `end` completes the response. If the listener stops before that, or no producer has a
+/// pointer to the stream any more, the client sees an incomplete response.
 namespace coppice::http {
 
 class connection_buffers;
+struct response;
 
 enum class stream_format : std::uint8_t {
   json_lines,    ///< one JSON text a line; empty lines keep the connection alive
@@ -36,8 +42,10 @@ enum class stream_format : std::uint8_t {
 /// All members may be called from any thread.
 class stream {
  public:
+  /// Once the response is being sent, the server's `stream_bytes` applies, unless `capacity` is
+  /// given and larger.
   explicit stream(stream_format format = stream_format::json_lines,
-                  std::size_t capacity = std::size_t{1024} * 1024);
+                  std::size_t capacity = default_capacity);
 
   /// A record: one JSON text without line breaks. False: it found no room, or nobody reads any
   /// more. A record larger than the whole capacity is taken while nothing else waits.
@@ -46,7 +54,7 @@ class stream {
   void end();
   /// Discards what waits, and closes the connection even if the client does not read.
   void disconnect();
-  /// The client is gone, or `end` was called: pushing is no use.
+  /// The client is gone, its response was never sent, or `end` was called: pushing is no use.
   bool closed() const;
   /// Everything pushed so far has been handed to the operating system.
   bool caught_up() const;
@@ -56,6 +64,9 @@ class stream {
  private:
   friend class connection;
   friend struct detail::client_link;
+  friend struct detail::unread_reply<response>;
+
+  static constexpr std::size_t default_capacity = std::size_t{1024} * 1024;
 
   void append(std::string_view record);
   void tell_gap();
@@ -63,11 +74,17 @@ class stream {
   void discard_waiting();
   /// Wakes the connection. Then unlocks, because the node's budget may release this very stream.
   void finish_push(std::unique_lock<std::mutex> lock);
-  void attach(std::size_t capacity, std::shared_ptr<connection_buffers> buffers,
-              std::function<void()> wake);
+  void attach(std::size_t capacity, std::size_t spare_bytes,
+              std::shared_ptr<connection_buffers> buffers, std::function<void()> wake);
   void detach();
+  /// A response with this stream has been dropped. Another one may still attach it.
+  void abandon();
+  /// Like `end`. False: the producer had called that.
+  bool interrupt();
   /// What waits; it counts as waiting until `written`.
   std::string take();
+  /// Only this many of the taken bytes still wait.
+  void written_but(std::size_t bytes);
   void written();
   bool at_end() const;
   bool wants_disconnect() const;
@@ -81,6 +98,7 @@ class stream {
   bool ended_ = false;         ///< by the producer
   bool disconnect_ = false;    ///< by the producer
   bool detached_ = false;      ///< by the connection
+  bool is_abandoned_ = false;
   std::function<void()> wake_;
   std::shared_ptr<detail::client_link> link_;
   std::shared_ptr<connection_buffers> buffers_;  ///< while attached

@@ -36,15 +36,18 @@ class beast_session final : public websocket_session {
   }
 
   void start(const request_head& head) {
+    constexpr std::size_t max_field_bytes = 60'000;  // Beast throws beyond 64 KiB
     const auto text = [](std::string_view x) {
       return boost::beast::string_view{x.data(), x.size()};
     };
     boost::beast::websocket::request_type upgrade;
     upgrade.method_string(text(head.method()));
     upgrade.version(head.is_1_1() ? 11 : 10);
-    head.each_field([&](std::string_view name, std::string_view value) {
-      upgrade.insert(text(name), text(value));
-    });
+    // Beast reads only the first line of each name.
+    for (const auto& [name, value] : head.to_request().headers)
+      if (name == "host" || name == "connection" || name == "upgrade" ||
+          name.starts_with("sec-websocket-"))
+        upgrade.insert(text(name), text(std::string_view{value}.substr(0, max_field_bytes)));
     socket_.async_accept(upgrade, [this](failure failed) { on_written(failed, true); });
   }
 
@@ -83,6 +86,7 @@ class beast_session final : public websocket_session {
   }
 
   clock::time_point next_tick() const override { return state_.next_tick(); }
+  detail::pace pace(clock::time_point now) const override { return state_.pace(now); }
   bool wants_input() const override { return is_draining() || socket_.next_layer().is_reading(); }
   bool has_ended() const override { return state_.current() == websocket_state::phase::ended; }
 
@@ -133,6 +137,8 @@ class beast_session final : public websocket_session {
   }
 
   void write() {
+    if (constexpr std::size_t large_batch_bytes = 65'536; batch_.size() > large_batch_bytes)
+      detail::client_link::written_but(lines_, unwritten_.size());
     const std::string_view line = unwritten_.substr(0, unwritten_.find('\n'));
     unwritten_.remove_prefix(line.size() + 1);
     socket_.async_write(boost::asio::buffer(line),

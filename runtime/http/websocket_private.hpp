@@ -36,6 +36,7 @@ class websocket_session {
   virtual void on_tick(std::chrono::steady_clock::time_point now) = 0;
 
   virtual std::chrono::steady_clock::time_point next_tick() const = 0;
+  virtual detail::pace pace(std::chrono::steady_clock::time_point now) const = 0;
   virtual bool wants_input() const = 0;
   /// The connection has to be closed.
   virtual bool has_ended() const = 0;

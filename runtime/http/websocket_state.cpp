@@ -13,7 +13,7 @@ websocket_state::action websocket_state::on_output(output lines, time_point now)
                            ? lines.is_released && lines.is_at_end
                            : phase_ == phase::finishing || lines.is_at_end;
   if (!is_done && !lines.has_line) return action::wait;
-  writing_since_ = now;
+  begin_write(now);
   if (!is_done) return action::write;
   phase_ = phase::closing;
   return action::close;
@@ -21,7 +21,7 @@ websocket_state::action websocket_state::on_output(output lines, time_point now)
 
 websocket_state::action websocket_state::on_written(bool is_answer, time_point now) noexcept {
   if (phase_ >= phase::draining) return action::wait;
-  writing_since_.reset();
+  is_writing_ = false;
   if (!is_answer) return action::flush;
   if (phase_ != phase::open) {
     input_ = input::idle;
@@ -67,7 +67,7 @@ void websocket_state::on_ping_written(std::uint64_t position) noexcept {
 
 websocket_state::action websocket_state::on_stop(time_point now) noexcept {
   is_stopping_ = true;
-  progress_at_ = now;  // the grace period begins at the stop
+  progress_.start(now);  // the grace period begins at the stop
   finish();
   // A backlog of further events could disconnect the client before its answer.
   return action::end_events;
@@ -89,6 +89,17 @@ websocket_state::time_point websocket_state::next_tick() const noexcept {
   return is_listening ? quiet_since_ + limits_.ping_interval : time_point::max();
 }
 
+detail::pace websocket_state::pace(time_point now) const noexcept {
+  if (is_writing_) return progress_.current_pace();
+  if (input_ != input::reading) return detail::pace::unknown;
+  return detail::peer_progress::pace_of_input(now - quiet_since_);
+}
+
+void websocket_state::begin_write(time_point now) noexcept {
+  is_writing_ = true;
+  progress_.start(now);
+}
+
 void websocket_state::finish() noexcept {
   if (phase_ == phase::open) phase_ = phase::finishing;
 }
@@ -96,7 +107,7 @@ void websocket_state::finish() noexcept {
 websocket_state::action websocket_state::drain(time_point now) noexcept {
   if (phase_ >= phase::draining) return action::wait;
   phase_ = phase::draining;
-  writing_since_ = now;
+  begin_write(now);
   on_heard(now);
   return action::drain;
 }
@@ -107,18 +118,18 @@ websocket_state::action websocket_state::end(action how) noexcept {
 
 /// A write or a ping can wait for long behind earlier output, although the client keeps reading.
 void websocket_state::record_progress(std::uint64_t acknowledged_bytes, time_point now) noexcept {
-  const std::uint64_t before = std::exchange(acknowledged_bytes_, acknowledged_bytes);
+  const std::uint64_t before = progress_.acknowledged();
+  progress_.on_checked(acknowledged_bytes, now);
   if (before == acknowledged_bytes) return;
-  progress_at_ = now;
   if (is_awaiting_pong_ && (is_writing_ping_ || before < ping_position_)) quiet_since_ = now;
 }
 
 bool websocket_state::is_write_overdue(std::uint64_t unacknowledged_bytes,
                                        time_point now) const noexcept {
-  if (!writing_since_) return false;
-  time_point since = std::max(*writing_since_, progress_at_);
-  if (now - since > limits_.write) return true;
+  if (!is_writing_) return false;
+  if (progress_.has_stalled_for(limits_.write)) return true;
   if (!needs_unacknowledged_bytes()) return false;
+  time_point since = progress_.progress_at();
   const bool is_delivered = unacknowledged_bytes == 0;
   // A slow reader acknowledges in large steps, and its input would reset a closed connection.
   if (!is_delivered || !is_stopping_) since = std::max(since, quiet_since_);

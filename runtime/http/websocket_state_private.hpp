@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/peer_progress_private.hpp>
+
 #include <chrono>
 #include <cstdint>
-#include <optional>
 
 namespace coppice::http {
 
@@ -63,8 +64,7 @@ class websocket_state {
   static constexpr std::chrono::seconds grace_period{1};
 
   /// The response to the upgrade is being written since `now`. It counts as an answer.
-  websocket_state(timeouts limits, time_point now) noexcept
-      : limits_(limits), writing_since_(now) {}
+  websocket_state(timeouts limits, time_point now) noexcept : limits_(limits) { begin_write(now); }
 
   // Events.
   [[nodiscard]] action on_output(output lines, time_point now) noexcept;
@@ -87,18 +87,20 @@ class websocket_state {
 
   // Queries.
   phase current() const noexcept { return phase_; }
-  bool can_write() const noexcept { return !writing_since_ && phase_ < phase::closing; }
-  bool needs_acknowledged_bytes() const noexcept { return writing_since_ || is_awaiting_pong_; }
+  bool can_write() const noexcept { return !is_writing_ && phase_ < phase::closing; }
+  bool needs_acknowledged_bytes() const noexcept { return is_writing_ || is_awaiting_pong_; }
   bool needs_unacknowledged_bytes() const noexcept {
-    return writing_since_ && (is_stopping_ || phase_ >= phase::closing);
+    return is_writing_ && (is_stopping_ || phase_ >= phase::closing);
   }
   /// `on_tick` does nothing before this time, unless another event comes first.
   time_point next_tick() const noexcept;
+  detail::pace pace(time_point now) const noexcept;
   bool needs_client_left() const noexcept { return phase_ == phase::draining; }
 
  private:
   enum class input : std::uint8_t { idle, reading, awaiting_answer };
 
+  void begin_write(time_point now) noexcept;
   void finish() noexcept;
   action drain(time_point now) noexcept;
   action end(action how) noexcept;
@@ -111,10 +113,10 @@ class websocket_state {
   input input_ = input::idle;
   // Each of these can hold in any phase.
   bool is_stopping_ = false, is_writing_ping_ = false, is_awaiting_pong_ = false;
-  /// When the write in flight began, or the phase `closing` or `draining`.
-  std::optional<time_point> writing_since_;
-  time_point quiet_since_, progress_at_;
-  std::uint64_t acknowledged_bytes_ = 0, ping_position_ = 0;
+  bool is_writing_ = false;  ///< also in the phases `closing` and `draining`
+  detail::peer_progress progress_;
+  time_point quiet_since_;
+  std::uint64_t ping_position_ = 0;
 };
 
 }  // namespace coppice::http

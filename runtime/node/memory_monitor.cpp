@@ -89,6 +89,7 @@ memory_rules::verdict memory_monitor::measure(bool is_otherwise_ready) {
   const clock::time_point now = clock::now();
   memory_reading reading = reader_.read();
   reading.backlog = backlog_;
+  reading.buffers = buffer_budget::of(home_)->held_bytes();
   reading.is_otherwise_ready = is_otherwise_ready;
   memory_rules::verdict next = rules_.decide(reading, now);
   if (home_.memory != next.pressure) home_.memory = next.pressure;  // workers read its cache line

@@ -22,6 +22,15 @@ bool needs_room_to_drain(const memory_usage& usage, std::uint64_t backlog) {
   return backlog > usage.limit / 3 && usage.percent() >= from_percent;
 }
 
+/// The buffers' budget refuses work and frees memory by itself, so slow clients must not cost the
+/// node its actors' state. Only the budget's minimum counts in full.
+double percent_without_buffers(const memory_usage& usage, std::uint64_t buffers) {
+  constexpr double counted_up_to = 75;
+  const std::uint64_t excess = buffers - std::min(buffers, usage.limit / 16);
+  const memory_usage rest{usage.limit, usage.used - std::min(usage.used, excess)};
+  return std::max(rest.percent(), std::min(usage.percent(), counted_up_to));
+}
+
 }  // namespace
 
 memory_rules::verdict memory_rules::decide(const memory_reading& reading, time_point now) {
@@ -30,7 +39,9 @@ memory_rules::verdict memory_rules::decide(const memory_reading& reading, time_p
   };
   verdict next;
   if (!reading.limits.empty()) next.usage = *std::ranges::max_element(reading.limits, {}, rank);
-  const double percent = can_relieve(next.usage, reading.own) ? next.usage.percent() : 0;
+  const double percent = can_relieve(next.usage, reading.own)
+                             ? percent_without_buffers(next.usage, reading.buffers)
+                             : 0;
   const bool is_critical =
       refuses(percent, now) || needs_room_to_drain(next.usage, reading.backlog);
   next.pressure = is_critical                ? memory_pressure::critical

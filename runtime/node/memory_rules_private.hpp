@@ -27,6 +27,7 @@ struct memory_reading {
   std::vector<memory_usage> limits{};
   std::uint64_t backlog = 0;  ///< an estimate of the part of `own` that tracks stored messages
   bool is_otherwise_ready = false;  ///< before this reading, nothing else kept the node unready
+  std::uint64_t buffers = 0;  ///< the part of `own` that the `buffer_budget` counts
 };
 
 /// Decides what a node does about its memory usage; see docs/operating/memory.md. Pure.

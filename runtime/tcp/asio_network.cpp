@@ -53,7 +53,7 @@ wire::dial_options options_for_any_server(const resolver& resolve) {
     return found;
   };
   options.admit = [](int descriptor) -> result<void> {
-    if (!is_reserved_descriptor(descriptor)) return {};
+    if (!is_reserved_descriptor(descriptor, reserve::quarter)) return {};
     return error{errc::limit,
                  "too few file descriptors are left; raise `ulimit -Hn` or LimitNOFILE"};
   };

@@ -1,27 +1,31 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The file descriptors that TCP connections leave to the rest of the node.
+// The file descriptors that client connections leave to the rest of the node.
 #pragma once
 
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <cstdint>
 
 namespace coppice::tcp {
 
 /// How many of `limit` descriptors are reserved.
 inline rlim_t descriptor_reserve(rlim_t limit) { return std::min<rlim_t>(limit / 4, 2'048); }
 
+/// A TCP listener leaves the whole reserve. HTTP listeners and `connect` leave a quarter of it,
+/// because programs rely on them for nearly all of a low limit.
+enum class reserve : std::uint8_t { whole, quarter };
+
 /// The kernel assigns the lowest free number, so all lower ones are in use. The soft limit is
 /// raised only when connections need it, because a program may rely on it for `select`.
-inline bool is_reserved_descriptor(int descriptor) {
+inline bool is_reserved_descriptor(int descriptor, reserve kept) {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return false;
-  const auto is_reserved = [number = static_cast<rlim_t>(descriptor)](rlim_t of) {
-    return number >= of - descriptor_reserve(of);
-  };
-  if (!is_reserved(limit.rlim_cur)) return false;
-  limit.rlim_cur = std::min(2 * limit.rlim_cur, limit.rlim_max);
-  return ::setrlimit(RLIMIT_NOFILE, &limit) != 0 || is_reserved(limit.rlim_cur);
+  const auto number = static_cast<rlim_t>(descriptor);
+  if (number < limit.rlim_cur - descriptor_reserve(limit.rlim_cur)) return false;
+  const rlimit raised{std::min(2 * limit.rlim_cur, limit.rlim_max), limit.rlim_max};
+  const rlim_t all = ::setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : limit.rlim_cur;
+  return number >= all - descriptor_reserve(all) / (kept == reserve::whole ? 1 : 4);
 }
 
 }  // namespace coppice::tcp

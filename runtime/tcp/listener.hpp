@@ -23,12 +23,14 @@ struct listener_options {
   std::string delimiter{};
   /// A longer incoming payload closes the connection. 1 byte to 1 GiB.
   std::size_t max_frame_bytes = std::size_t{1} << 20;
-  /// More unsent bytes close the connection, and half as many pause its input. 1 byte to 4 GiB.
+  /// More unsent bytes close the connection, and half as many pause its input. Neither counts the
+  /// first 4 MiB, and a single write may have any size. 1 byte to 4 GiB.
   std::size_t max_unsent_bytes = std::size_t{4} << 20;
   /// Closes a connection whose actor has waited this long for a frame, or whose unsent bytes have
   /// made no progress for as long. Up to 30 days; 0: never.
   std::chrono::milliseconds idle_timeout{300'000};
-  /// How long a closing socket tries to send what was written. Up to 24 h.
+  /// How long a closing socket counts as a connection, and how long it waits for a peer that has
+  /// stopped reading. The last 4 MiB wait for at least 4 minutes. Up to 24 h.
   std::chrono::milliseconds flush_timeout{5'000};
   /// How long a drain waits before it stops the remaining connections. Up to 24 h.
   std::chrono::milliseconds drain_timeout{5'000};
@@ -36,7 +38,7 @@ struct listener_options {
   /// closed. 1 to 10,000,000.
   std::size_t connections = 50'000;
   /// For the unread and unsent bytes of all connections together. Beyond it, those are closed that
-  /// have kept theirs longest.
+  /// have stalled, or have kept theirs longest. It omits 4 MiB for each peer that reads.
   std::size_t max_buffered_bytes = std::size_t{256} << 20;
   /// PEM files: the certificate followed by its intermediates, and the key without a passphrase.
   /// If set, the port serves only TLS 1.3. New connections use replaced files.

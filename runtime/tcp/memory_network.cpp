@@ -21,6 +21,7 @@ struct memory_pipe {
   }
 
   std::string bytes;
+  std::uint64_t read_bytes = 0;
   bool is_finished = false, is_reset = false;  ///< by the writer
   bool is_abandoned = false;  ///< by the reader
   std::function<void()> on_readable, on_writable;
@@ -45,6 +46,7 @@ class memory_transport final : public transport {
   status read(std::string& to) override {
     if (in_->bytes.empty() && in_->is_finished)
       return in_->is_reset ? status::failed : status::ended;
+    in_->read_bytes += in_->bytes.size();
     to += std::exchange(in_->bytes, {});
     in_->wake();
     return status::open;
@@ -69,6 +71,7 @@ class memory_transport final : public transport {
   }
   void reset_on_close() override { out_->is_reset = true; }
   bool is_delivered() override { return out_->bytes.empty(); }
+  std::uint64_t acknowledged_bytes() const noexcept override { return out_->read_bytes; }
   std::string peer_address() const override { return address_; }
   std::string peer_name() const override { return name_; }
   std::string failure() const override { return "Connection reset by peer"; }

@@ -43,6 +43,7 @@ class proxy_transport final : public transport {
   bool is_established() const override { return header_.is_complete(); }
   void set_costly(bool is_costly) override { link_->set_costly(is_costly); }
   std::string peer_name() const override { return link_->peer_name(); }
+  transport& innermost() noexcept override { return link_->innermost(); }
 
  private:
   status fail(std::string why) {

@@ -26,6 +26,7 @@ socket_core::socket_core(std::uint64_t number, std::shared_ptr<socket_profile> p
       memory_(detail::buffer_budget::of(profile_->home())) {
   if (!profile_->is_outgoing()) drain_hold_ = detail::drain_board::of(profile_->home()).hold();
   profile_->count_open(1);
+  transport_->innermost().limit_receive_buffer(profile_->receive_buffers);
 }
 
 // ---- executing the state's decisions ------------------------------------------------------------
@@ -61,7 +62,7 @@ std::function<void()> socket_core::advance(tick now) {
     }
     execute(due, payload, now);
   }
-  memory_.set(state_.allocated(), *this);
+  memory_.set(state_.allocated(), state_.pace(now), *this);
   answer_room_waiters();  // last, so that a stop reaches the actor before its handler returns
   return then;
 }
@@ -91,6 +92,7 @@ void socket_core::execute(action what, std::string& payload, tick now) {
       break;
     case action::stop_actor: stop_actor(); break;
     case action::finish_output: transport_->finish(); break;
+    case action::give_up_place: give_up_place(); break;
     case action::close_transport: close_transport(); break;
     case action::retire: retire(); break;
   }
@@ -154,13 +156,23 @@ void socket_core::stop_actor() {
   if (is_outgoing && state_.reason() == close_reason::closed)
     return state_.on_detached(profile_->now());
   const std::string text = describe_close();
-  const exit_reason why = is_outgoing ? exit_reason::failed(text) : exit_reason::shutdown(text);
-  const bool settles = !is_outgoing && state_.reason() == close_reason::broken;
-  detail::incarnation_ref{*actor_}.post([actor = actor_, why, settles] {
+  if (is_outgoing || state_.reason() == close_reason::closed) {
+    const exit_reason why = is_outgoing ? exit_reason::failed(text) : exit_reason::shutdown(text);
+    return detail::incarnation_ref{*actor_}.post(
+        [actor = actor_, why] { actor->request_stop(why); });
+  }
+  // These reasons give an actor no warning, so the work for its last frames may be in flight.
+  const close_reason reason = state_.reason();
+  const bool is_sudden = reason == close_reason::broken || reason == close_reason::slow_peer ||
+                         reason == close_reason::buffer_limit;
+  constexpr tick shortest_grace_ms = 5'000;
+  const tick grace_ms = is_sudden ? std::max(profile_->rules.flush_ms, shortest_grace_ms) : 0;
+  detail::incarnation_ref{*actor_}.post([actor = actor_, text, grace_ms] {
+    const bool settles = grace_ms > 0 && actor->waits() > 0;
     // A peer's reset must not get a waiting handler killed, which would skip `stopping`.
-    if (settles && actor->waits() > 0 && actor->ends_with_incarnation())
-      actor->stop(why, actor->deadline_in(socket_state::settle_ms + actor->shutdown_ms()));
-    else actor->request_stop(why);
+    const tick settle_ms = settles ? std::max(grace_ms, socket_state::settle_ms) : 0;
+    actor->stop_after_asks(exit_reason::shutdown(text), actor->now() + grace_ms,
+                           actor->deadline_in(settle_ms + actor->shutdown_ms()));
   });
 }
 
@@ -178,10 +190,15 @@ void socket_core::close_transport() {
   transport_.reset();
 }
 
+void socket_core::give_up_place() {
+  if (std::exchange(has_place_, false)) profile_->count_open(-1);
+  drain_hold_.reset();
+}
+
 void socket_core::retire() {
   actor_ = nullptr;
-  std::exchange(profile_, nullptr)->count_open(-1);
-  drain_hold_.reset();
+  give_up_place();
+  profile_.reset();
   next_tick_.set(0);
   has_retired_ = true;
 }
@@ -239,13 +256,17 @@ socket_core::usage socket_core::on_tick() {
   usage used;
   update([&](tick now) {
     state_.on_tick(state_.is_lingering() && transport_->is_delivered(), now);
+    if (now >= state_.next_progress_check())
+      state_.on_acknowledged(transport_->innermost().acknowledged_bytes(), now);
     if (now >= next_recheck_ && transport_) {
       next_recheck_ = now + recheck_ms;
       if (const std::string why = transport_->recheck(); !why.empty())
         state_.abort(close_reason::revoked, why);
     }
     if (buffering_since_ <= now && !profile_->is_outgoing())
-      used = {profile_, state_.buffered(), buffering_since_};
+      used = {profile_, state_.buffered(),
+              std::min(state_.unsent().size(), profile_->rules.spare_bytes), buffering_since_,
+              state_.pace(now) == detail::pace::stalled};
   });
   return used;
 }
@@ -291,12 +312,19 @@ void socket_core::set_idle_timeout(tick ms) {
 }
 
 void socket_core::release_buffers() {
-  abort(close_reason::buffer_limit,
-        "the node's buffers are too large for its memory limit, and this one was the largest");
+  abort(close_reason::buffer_limit, "the node's buffers are too large for its memory limit");
 }
 
 void socket_core::close(close_reason why, std::string_view details) {
   update([&](tick now) { state_.close(why, now, details); });
+}
+
+void socket_core::close_at_stop() {
+  update([&](tick now) {
+    state_.close_at_stop(now);
+    if (transport_) transport_->innermost().widen_send_buffer();
+    awaits_output_ = false;
+  });
 }
 
 void socket_core::end(close_reason why, std::string_view details) {

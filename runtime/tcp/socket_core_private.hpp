@@ -35,7 +35,9 @@ class socket_core final : public transport::waiter,
   struct usage {
     std::shared_ptr<socket_profile> profile{};  ///< null: too little to count
     std::size_t bytes = 0;
+    std::size_t spare_bytes = 0;  ///< of those, what an ordinary socket would leave to the kernel
     tick since = 0;
+    bool is_stalled = false;
   };
   /// Used on the actor's thread, without the mutex.
   struct actor_data {
@@ -69,6 +71,7 @@ class socket_core final : public transport::waiter,
   void on_searched(byte_queue input, std::size_t length);
   void end(close_reason why, std::string_view details);
   void abort(close_reason why, std::string_view details);
+  void close_at_stop();
   /// Makes room for another connection. False: this one is in use.
   bool abort_if_silent();
 
@@ -95,6 +98,7 @@ class socket_core final : public transport::waiter,
   std::string describe_close() const;
   void stop_actor();
   void check_actor();
+  void give_up_place();
   void close_transport();
   void retire();
 
@@ -109,6 +113,7 @@ class socket_core final : public transport::waiter,
   std::unique_ptr<transport> transport_;
   detail::cell* actor_ = nullptr;
   bool awaits_input_ = false, awaits_output_ = false;
+  bool has_place_ = true;  ///< it counts as an open connection
   bool is_gathering_ = false;  ///< the output is delayed, although there may be room
   bool awaits_flush_ = false;  ///< `on_ready` will end that
   tick buffering_since_ = socket_state::never, next_recheck_;

@@ -35,7 +35,7 @@ Number in_range(const std::string& option, Number value, std::int64_t least, std
 }
 
 template <class Options>
-socket_rules common_rules(const Options& o) {
+socket_rules common_rules(const Options& o, const detail::core& home) {
   wire::parse_place(o.address).value();
   require_option(o.length_bytes <= 2 || o.length_bytes == 4,
                  "`length_bytes` is " + std::to_string(o.length_bytes) + "; choose 0, 1, 2 or 4");
@@ -50,7 +50,10 @@ socket_rules common_rules(const Options& o) {
            o.find_frame},
           in_range("max_unsent_bytes", o.max_unsent_bytes, 1, 1L << 32),
           checked_idle_ms(o.idle_timeout),
-          in_range("flush_timeout", o.flush_timeout.count(), 0, day_ms, " ms")};
+          in_range("flush_timeout", o.flush_timeout.count(), 0, day_ms, " ms"),
+          0,
+          false,
+          home.has_virtual_time() ? 0 : detail::spare_output_bytes};
 }
 
 bool uses_tls(const connect_options& o) {
@@ -62,8 +65,8 @@ wire::tls_versions versions_of(const Options& o) {
   return o.tls_allow_1_2 ? wire::tls_versions::from_1_2 : wire::tls_versions::only_1_3;
 }
 
-socket_rules rules_of(const listener_options& o) {
-  socket_rules rules = common_rules(o);
+socket_rules rules_of(const listener_options& o, const detail::core& home) {
+  socket_rules rules = common_rules(o, home);
   rules.drain_ms = in_range("drain_timeout", o.drain_timeout.count(), 0, day_ms, " ms");
   in_range("connections", o.connections, 1, 10'000'000);
   require_option(
@@ -77,11 +80,11 @@ socket_rules rules_of(const listener_options& o) {
   return rules;
 }
 
-socket_rules rules_of(const connect_options& o) {
+socket_rules rules_of(const connect_options& o, const detail::core& home) {
   in_range("connect_timeout", o.connect_timeout.count(), 1, day_ms, " ms");
   require_option(!uses_tls(o) || !o.address.starts_with("unix:"),
                  "TLS needs a host to verify, so it cannot connect to a Unix socket");
-  socket_rules rules = common_rules(o);
+  socket_rules rules = common_rules(o, home);
   rules.is_outgoing = true;
   return rules;
 }
@@ -134,10 +137,12 @@ bool is_routine(close_reason why) {
 }  // namespace
 
 socket_profile::socket_profile(detail::cell& listener, const listener_options& o)
-    : rules(rules_of(o)),
+    : rules(rules_of(o, listener.home())),
       listener_path(listener.path()),
       max_buffered_bytes(o.max_buffered_bytes),
       checks_clients(!o.tls_ca.empty()),
+      receive_buffers(std::make_shared<detail::byte_quota>(
+          max_buffered_bytes, detail::buffer_budget::of(listener.home())->receive_buffers())),
       actor_(&listener),
       open_(open_gauge(home(), listener_path)),
       tls_(o.tls_key.empty()
@@ -148,7 +153,8 @@ socket_profile::socket_profile(detail::cell& listener, const listener_options& o
                           versions_of(o))) {}
 
 socket_profile::socket_profile(detail::cell& caller, const connect_options& o)
-    : rules(rules_of(o)),
+    : rules(rules_of(o, caller.home())),
+      receive_buffers(detail::buffer_budget::of(caller.home())->receive_buffers()),
       actor_(&caller),
       open_(open_gauge(home(), listener_path)),
       outgoing_tls_(outgoing_context(caller, o)) {}

@@ -56,6 +56,7 @@ class socket_profile {
   const std::string listener_path;
   const std::size_t max_buffered_bytes = 0;  ///< 0: no limit
   const bool checks_clients = false;
+  const std::shared_ptr<detail::byte_quota> receive_buffers;
 
  private:
   bool may_warn(std::atomic<tick>& next) const noexcept;

@@ -8,12 +8,15 @@
 #include <coppice/runtime/tcp/network_thread_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <chrono>
 #include <functional>
 #include <map>
 #include <string_view>
 #include <thread>
+#include <tuple>
 #include <utility>
 
 namespace coppice::detail {
@@ -52,20 +55,32 @@ void require_running(const core& home) {
 
 using buffer_user = std::pair<tcp::socket_core::usage, tcp::socket_ptr>;
 
+/// Linux allows all its TCP buffers about as much.
+std::size_t max_spare_bytes() {
+  static const auto bytes =
+      static_cast<std::size_t>(::sysconf(_SC_PHYS_PAGES) / 10 * ::sysconf(_SC_PAGESIZE));
+  return bytes;
+}
+
 /// Small buffers stay, because one read fills them while a handler is busy. So do the newest,
-/// because a healthy peer empties its buffers quickly.
+/// because a healthy peer empties its buffers quickly. Spare output counts once it has stalled.
 void limit_buffers(std::vector<buffer_user> users) {
   const auto rank = [](const buffer_user& x) {
-    return std::pair{x.first.bytes > std::size_t{128} * 1024, -x.first.since};
+    return std::tuple{x.first.bytes > std::size_t{128} * 1024, x.first.is_stalled, -x.first.since};
   };
   std::stable_sort(users.begin(), users.end(),
                    [&](const buffer_user& a, const buffer_user& b) { return rank(a) < rank(b); });
   std::map<std::string_view, std::size_t> by_listener;
+  std::size_t spare_left = max_spare_bytes();
   for (const auto& [used, socket] : users) {
+    const std::size_t spare = used.is_stalled ? 0 : std::min(used.spare_bytes, spare_left);
     std::size_t& total = by_listener[used.profile->listener_path];
-    if (total + used.bytes <= used.profile->max_buffered_bytes) total += used.bytes;
-    else
+    if (total + used.bytes - spare > used.profile->max_buffered_bytes) {
       socket->abort(tcp::close_reason::buffer_limit, "the listener exceeds `max_buffered_bytes`");
+      continue;
+    }
+    total += used.bytes - spare;
+    spare_left -= spare;
   }
 }
 
@@ -147,7 +162,7 @@ bool socket_registry::on_tick() {
 
 void socket_registry::flush_at_stop() {
   constexpr tick rest_of_stop_ms = 100;
-  for (const tcp::socket_ptr& socket : sockets_.all()) socket->close(tcp::close_reason::closed);
+  for (const tcp::socket_ptr& socket : sockets_.all()) socket->close_at_stop();
   while (home_ && on_tick() && home_->clock.read() + rest_of_stop_ms < home_->stop_deadline)
     std::this_thread::sleep_for(std::chrono::milliseconds{5});
   close_all();

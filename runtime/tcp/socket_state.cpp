@@ -2,9 +2,23 @@
 #include <coppice/runtime/tcp/socket_state_private.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 namespace coppice::tcp {
+
+namespace {
+
+using std::chrono::milliseconds;
+
+detail::peer_progress::time_point as_time(tick at) noexcept {
+  return detail::peer_progress::time_point{milliseconds{at}};
+}
+tick as_tick(detail::peer_progress::time_point at) noexcept {
+  return std::chrono::duration_cast<milliseconds>(at.time_since_epoch()).count();
+}
+
+}  // namespace
 
 socket_state::action socket_state::next(tick now, std::string& payload) {
   enforce_limits(now);
@@ -22,6 +36,8 @@ socket_state::action socket_state::next(tick now, std::string& payload) {
   if (!has_ended) return action::none;
   decoder_.clear();
   if (!std::exchange(is_reported_, true)) return action::report_reason;
+  if (now >= flush_deadline_ && can_send() && !std::exchange(has_given_up_place_, true))
+    return action::give_up_place;
   if (actor_ != actor_phase::running) return next_output();
   if (reason_ == close_reason::closed && (is_frame_in_flight_ || told_half_closed_) &&
       !std::exchange(has_withdrawn_events_, true))
@@ -31,14 +47,15 @@ socket_state::action socket_state::next(tick now, std::string& payload) {
 }
 
 void socket_state::enforce_limits(tick now) {
-  if (unsent_.size() > rules_.max_unsent_bytes)
+  // One write's size says nothing about the peer.
+  if (unsent_.size() > rules_.max_unsent_bytes + rules_.spare_bytes + largest_write_)
     abort(close_reason::slow_peer, "the peer has fallen behind by more than `max_unsent_bytes`");
-  if (now >= flush_deadline_) abort(reason_);
+  if (now >= flush_deadline_ && is_system_stopping_ && !has_output()) abort(reason_);
   if (now >= handshake_deadline_)
     abort(close_reason::handshake_failed, "the TLS handshake or the PROXY header has timed out");
   if (now >= drain_deadline_) end(close_reason::drained);
   if (now >= settle_deadline_) on_actor_checked(false);
-  if (now >= output_deadline())
+  if (const tick time = patience(); time != never && progress_.has_stalled_for(milliseconds{time}))
     abort(close_reason::slow_peer, "the peer has not read for `idle_timeout`");
   if (now < idle_deadline()) return;
   if (is_frame_postponed_) end(close_reason::idle, "a frame was postponed for `idle_timeout`");
@@ -92,23 +109,47 @@ socket_state::action socket_state::next_output() {
 }
 
 tick socket_state::deadline() const noexcept {
-  if (reason_ != close_reason::none) return is_lingering() ? 0 : flush_deadline_;
+  if (reason_ != close_reason::none) {
+    if (is_lingering()) return 0;
+    return std::min(has_given_up_place_ || !can_send() ? never : flush_deadline_,
+                    next_progress_check());
+  }
   if (settle_deadline_ != never) return 0;
-  return std::min({handshake_deadline_, drain_deadline_, idle_deadline(), output_deadline()});
+  return std::min({handshake_deadline_, drain_deadline_, idle_deadline(), next_progress_check()});
 }
 
 /// Time in which the peer waits for the actor does not count, except for a postponed frame, which
 /// has no other deadline.
 tick socket_state::idle_deadline() const noexcept {
-  const bool waits = actor_ == actor_phase::running && !is_searching_ && !is_backed_up() &&
+  const bool waits = actor_ == actor_phase::running && !is_searching_ && !has_much_output() &&
                      (!is_frame_in_flight_ || is_frame_postponed_) && settle_deadline_ == never;
   return waits && idle_ms_ > 0 ? idle_since_ + idle_ms_ : never;
 }
 
-/// After the end, the deadlines of the actor's stop and of the flush apply instead.
-tick socket_state::output_deadline() const noexcept {
-  const bool waits = reason_ == close_reason::none && actor_ != actor_phase::unborn && has_output();
-  return waits && idle_ms_ > 0 ? last_progress_ + idle_ms_ : never;
+tick socket_state::patience() const noexcept {
+  if (output_ == phase::closed) return never;
+  if (output_ == phase::open) {
+    // After the end, the deadline of the actor's stop applies instead.
+    const bool waits =
+        has_output() && reason_ == close_reason::none && actor_ != actor_phase::unborn;
+    return waits && idle_ms_ > 0 ? idle_ms_ : never;
+  }
+  const bool is_spare = has_output() && rules_.spare_bytes > 0 &&
+                        unsent_.size() <= rules_.spare_bytes && !is_system_stopping_;
+  return std::max(rules_.flush_ms, is_spare ? milliseconds{detail::spare_output_time}.count() : 0);
+}
+
+tick socket_state::next_progress_check() const noexcept {
+  if (output_ == phase::closed || (!has_output() && !is_lingering())) return never;
+  const tick time = patience();
+  return std::min(as_tick(progress_.next_check()),
+                  time == never ? never : as_tick(progress_.progress_at()) + time);
+}
+
+detail::pace socket_state::pace(tick now) const noexcept {
+  if (has_output()) return progress_.current_pace();
+  const tick pause = wants_input() ? now - std::max(last_input_, idle_since_) : 0;
+  return detail::peer_progress::pace_of_input(milliseconds{pause});
 }
 
 bool socket_state::is_silent() const noexcept {
@@ -143,10 +184,17 @@ void socket_state::on_input_ended(const std::string& failure) {
 }
 
 void socket_state::on_sent(std::size_t bytes, bool is_pending, tick now) {
-  if (bytes > 0 && (has_input_ended_ || is_backed_up())) idle_since_ = now;
-  if (bytes > 0 || !has_output()) last_progress_ = now;
+  if (bytes > 0 && (has_input_ended_ || has_much_output())) idle_since_ = now;
+  // The handshake's output waits without a write, and a flush's last part gets its own time.
+  const bool had_output = has_output();
   unsent_.consume(bytes);
+  largest_write_ = std::min(largest_write_, unsent_.size());
   is_output_pending_ = is_pending;
+  if (had_output != has_output()) progress_.start(as_time(now));
+}
+
+void socket_state::on_acknowledged(std::uint64_t bytes, tick now) noexcept {
+  progress_.on_checked(bytes, as_time(now));
 }
 
 void socket_state::on_write_failed(const std::string& failure) {
@@ -202,11 +250,13 @@ void socket_state::set_idle_timeout(tick ms, tick now) noexcept {
 }
 
 void socket_state::write(std::string_view payload, tick now) {
-  if (!has_output()) last_progress_ = now;
+  if (!has_output()) progress_.start(as_time(now));
   // The replies to the other frames will probably be about as long as those frames.
   if (unsent_.empty() && has_more_input())
     unsent_.back().reserve(std::min(decoder_.buffered() + 2 * payload.size(), std::size_t{2'048}));
+  const std::size_t before = unsent_.size();
   rules_.frames.append_frame(unsent_.back(), payload);
+  largest_write_ = std::max(largest_write_, unsent_.size() - before);
 }
 
 bool socket_state::may_gather() const noexcept {
@@ -237,6 +287,12 @@ void socket_state::close(close_reason why, tick now, std::string_view details) {
   if (output_ != phase::open) return;
   output_ = phase::flushing;
   flush_deadline_ = now + rules_.flush_ms;
+  progress_.start(as_time(now));
+}
+
+void socket_state::close_at_stop(tick now) {
+  is_system_stopping_ = true;
+  close(close_reason::closed, now);
 }
 
 void socket_state::abort(close_reason why, std::string_view details) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/wheel.hpp>
+#include <coppice/runtime/base/peer_progress_private.hpp>
 #include <coppice/runtime/tcp/framing_private.hpp>
 #include <coppice/runtime/tcp/socket.hpp>
 
@@ -20,6 +21,7 @@ struct socket_rules {
   std::size_t max_unsent_bytes = 0;
   tick idle_ms = 0, flush_ms = 0, drain_ms = 0;
   bool is_outgoing = false;
+  std::size_t spare_bytes = 0;  ///< `spare_output_bytes`, except for a network in memory
 };
 
 /// When a socket reads, delivers, stops its actor and closes. Pure: after any input, the shell
@@ -31,7 +33,7 @@ struct socket_rules {
 ///     open       -> flushing    `close`, which the actor's exit implies. `half_close` stays `open`
 ///     flushing   -> lingering   all is sent. Closing with unread input would reset the connection
 ///     lingering  -> closed      the peer has closed too, or has acknowledged all and is quiet
-///     any        -> closed      `abort`, or the flush timeout
+///     any        -> closed      `abort`, or the flush has stalled
 class socket_state {
  public:
   static constexpr tick never = std::numeric_limits<tick>::max();
@@ -56,6 +58,7 @@ class socket_state {
     report_reason,
     stop_actor,
     finish_output,
+    give_up_place,  ///< its flush goes on, but it no longer counts as a connection
     close_transport,  ///< with a reset if `has_lost_output`
     retire  ///< both the transport and the actor have ended
   };
@@ -87,6 +90,11 @@ class socket_state {
   /// `is_delivered`: see `transport`; it matters only while `is_lingering`.
   void on_tick(bool is_delivered, tick now) noexcept;
   bool is_lingering() const noexcept { return output_ == phase::lingering; }
+  /// When `on_acknowledged` is due.
+  tick next_progress_check() const noexcept;
+  /// `bytes`: all since the connection began.
+  void on_acknowledged(std::uint64_t bytes, tick now) noexcept;
+  detail::pace pace(tick now) const noexcept;
 
   // The actor.
   void on_attached(bool takes_half_closed, tick now) noexcept;
@@ -115,6 +123,8 @@ class socket_state {
   void end(close_reason why, std::string_view details = {});
   /// Also ends the output, after what has been written.
   void close(close_reason why, tick now, std::string_view details = {});
+  /// The system stops, so the flush waits for no stalled peer, and leaves the rest to the kernel.
+  void close_at_stop(tick now);
   /// Also discards the output.
   void abort(close_reason why, std::string_view details = {});
 
@@ -138,17 +148,23 @@ class socket_state {
   bool has_output() const noexcept { return !unsent_.empty() || is_output_pending_; }
   /// Only a server pauses its input. If both sides did, each could wait for the other to read.
   bool is_backed_up() const noexcept {
+    return !rules_.is_outgoing && unsent_.size() > rules_.max_unsent_bytes / 2 + rules_.spare_bytes;
+  }
+  /// The peer is probably busy reading, so its silence is no idle time.
+  bool has_much_output() const noexcept {
     return !rules_.is_outgoing && unsent_.size() > rules_.max_unsent_bytes / 2;
   }
   tick idle_deadline() const noexcept;
-  tick output_deadline() const noexcept;
+  /// How long the output may make no progress.
+  tick patience() const noexcept;
 
   const socket_rules& rules_;
   frame_decoder decoder_;
   byte_queue unsent_;
   std::string details_;  ///< of the reason; before there is one, of the transport's failure
   tick idle_ms_, idle_since_ = 0, last_input_ = 0;
-  tick last_progress_ = 0;  ///< of the output, or when it was last empty
+  detail::peer_progress progress_;
+  std::size_t largest_write_ = 0;  ///< among the unsent ones, or more
   tick handshake_deadline_, drain_deadline_ = never, settle_deadline_ = never;
   tick flush_deadline_ = never;
   phase output_ = phase::open;
@@ -157,11 +173,11 @@ class socket_state {
   bool has_input_ended_ = false, is_output_broken_ = false, is_output_pending_ = false;
   bool has_lost_output_ = false, is_frame_in_flight_ = false, has_had_frame_ = false;
   bool is_frame_postponed_ = false, is_searching_ = false, is_half_closing_ = false;
-  bool takes_half_closed_ = false, is_check_due_ = true;
+  bool takes_half_closed_ = false, is_check_due_ = true, is_system_stopping_ = false;
   // The actions that were returned.
   bool told_half_closed_ = false, told_draining_ = false, is_reported_ = false;
   bool is_transport_closed_ = false, is_output_finished_ = false, has_advanced_frame_ = false;
-  bool has_withdrawn_events_ = false;
+  bool has_withdrawn_events_ = false, has_given_up_place_ = false;
 };
 
 }  // namespace coppice::tcp

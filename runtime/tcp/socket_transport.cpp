@@ -39,13 +39,42 @@ socket_transport::socket_transport(unique_fd socket, std::string peer, detail::i
   if (poller) error_ = source_.emplace(*poller, socket_.get()).failure();
 }
 
+socket_transport::~socket_transport() {
+  if (taken_quota_ > 0) quota_->give_back(taken_quota_);
+}
+
+void socket_transport::widen_send_buffer() {
+  constexpr int system_default = 0;
+  set_socket_option(socket_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, system_default);
+}
+
+void socket_transport::acknowledge_input() {
+  set_socket_option(socket_, IPPROTO_TCP, TCP_QUICKACK, 1);
+}
+
+/// Linux enlarges the buffer while the input is read quickly, up to many MiB, and the peer fills it
+/// when reading pauses. A fixed size would slow down every distant peer.
+void socket_transport::check_receive_buffer() {
+  constexpr std::size_t free_bytes = std::size_t{256} * 1024;
+  unchecked_input_ = 0;
+  int size = 0;
+  socklen_t length = sizeof size;
+  ::getsockopt(socket_.get(), SOL_SOCKET, SO_RCVBUF, &size, &length);
+  const std::size_t granted = free_bytes + taken_quota_;
+  if (std::cmp_less_equal(size, granted)) return;
+  const std::size_t growth = static_cast<std::size_t>(size) - granted;
+  is_receive_buffer_fixed_ = !quota_->take(growth);
+  if (!is_receive_buffer_fixed_) taken_quota_ += growth;
+  else set_socket_option(socket_, SOL_SOCKET, SO_RCVBUF, static_cast<int>(granted / 2));  // doubled
+}
+
 /// Without an idle timeout, only the probes find a peer that has vanished. They also keep a quiet
 /// connection in the tables of load balancers, which drop it after a few minutes.
 void socket_transport::keep_alive() {
   set_socket_option(socket_, SOL_SOCKET, SO_KEEPALIVE, 1);
   set_socket_option(socket_, IPPROTO_TCP, TCP_KEEPIDLE, 60);
   set_socket_option(socket_, IPPROTO_TCP, TCP_KEEPINTVL, 15);
-  set_socket_option(socket_, IPPROTO_TCP, TCP_KEEPCNT, 8);
+  set_socket_option(socket_, IPPROTO_TCP, TCP_KEEPCNT, 81);  // so it survives 20 minutes
 }
 
 transport::status socket_transport::receive(std::span<char>& into, int flags) {
@@ -66,6 +95,9 @@ transport::status socket_transport::read(std::string& to) {
   std::span<char> got{buffer.data(), read_bytes_};
   const status outcome = receive(got, 0);
   to.append(buffer.data(), got.size());
+  unchecked_input_ += got.size();
+  if (unchecked_input_ >= max_read_bytes && quota_ && !is_receive_buffer_fixed_)
+    check_receive_buffer();
   return outcome;
 }
 
@@ -114,7 +146,9 @@ void socket_transport::reset_on_close() {
 
 std::string socket_transport::failure() const { return std::generic_category().message(error_); }
 
-bool socket_transport::uses_reserved_descriptor() { return is_reserved_descriptor(socket_.get()); }
+bool socket_transport::uses_reserved_descriptor() {
+  return is_reserved_descriptor(socket_.get(), reserve::whole);
+}
 
 void socket_transport::set_costly(bool is_costly) {
   if (source_) source_->set_costly(is_costly);
@@ -133,15 +167,6 @@ bool socket_transport::has_unread_input() const noexcept {
 std::uint64_t socket_transport::unacknowledged_bytes() const noexcept {
   int bytes = 0;
   return ::ioctl(socket_.get(), TIOCOUTQ, &bytes) == 0 ? static_cast<std::uint64_t>(bytes) : 0;
-}
-
-std::uint64_t socket_transport::acknowledged_bytes() const noexcept {
-  // Linux's `tcp_info` up to `tcpi_bytes_acked`. glibc's declaration lacks that field, and
-  // <linux/tcp.h> conflicts with <netinet/tcp.h>.
-  std::array<std::uint64_t, 16> info{};
-  socklen_t size = sizeof info;
-  ::getsockopt(socket_.get(), IPPROTO_TCP, TCP_INFO, info.data(), &size);
-  return info.back();
 }
 
 }  // namespace coppice::tcp

@@ -25,6 +25,7 @@ class socket_transport final : public transport {
   /// The poller must outlive the transport. Without one, the transport cannot wait.
   socket_transport(unique_fd socket, std::string peer, detail::io_poller* poller,
                    std::size_t read_bytes = max_read_bytes);
+  ~socket_transport() override;
 
   status read(std::string& to) override;
   status write(std::string_view& bytes) override;
@@ -37,6 +38,12 @@ class socket_transport final : public transport {
   std::string failure() const override;
   bool uses_reserved_descriptor() override;
   void set_costly(bool is_costly) override;
+  std::uint64_t acknowledged_bytes() const noexcept override {
+    return written_bytes_ - unacknowledged_bytes();
+  }
+  void acknowledge_input() override;
+  void widen_send_buffer() override;
+  void limit_receive_buffer(const std::shared_ptr<detail::byte_quota>& to) override { quota_ = to; }
 
   int descriptor() const noexcept { return socket_.get(); }
   /// Has the kernel probe a quiet peer.
@@ -48,8 +55,6 @@ class socket_transport final : public transport {
   bool has_unread_input() const noexcept;
   /// Written bytes that the peer's kernel has not acknowledged. 0 if unknown.
   std::uint64_t unacknowledged_bytes() const noexcept;
-  /// All bytes that it has acknowledged so far. 0 if unknown.
-  std::uint64_t acknowledged_bytes() const noexcept;
   /// All that the kernel has taken, whether acknowledged or not.
   std::uint64_t written_bytes() const noexcept { return written_bytes_; }
 
@@ -57,14 +62,18 @@ class socket_transport final : public transport {
   /// Shortens `into` to what has arrived.
   status receive(std::span<char>& into, int flags);
   status status_after_error(direction of, std::uint64_t changes);
+  void check_receive_buffer();
 
   const unique_fd socket_;
   const std::string peer_;
   const std::size_t read_bytes_;
   std::optional<detail::io_source> source_;
-  int error_ = 0;
+  std::shared_ptr<detail::byte_quota> quota_;
+  std::size_t taken_quota_ = 0;
+  std::size_t unchecked_input_ = 0;  ///< since the last `check_receive_buffer`
   std::uint64_t written_bytes_ = 0;
-  bool is_tcp_ = true;
+  int error_ = 0;
+  bool is_tcp_ = true, is_receive_buffer_fixed_ = false;
 };
 
 }  // namespace coppice::tcp

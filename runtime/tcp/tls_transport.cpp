@@ -70,6 +70,8 @@ transport::status tls_transport::decrypt(const std::string& ciphertext, std::str
       return fail(tls_.why() +
                   (tls_.may_need_tls_1_2() ? "; for TLS 1.2, set `tls_allow_1_2`" : ""));
     is_established_ = true;
+    // A server sends nothing now, and a client with Nagle's algorithm waits for that.
+    if (!is_outgoing_) innermost().acknowledge_input();
   }
   std::array<char, tls_stream::record_bytes> record;
   std::ptrdiff_t count = 0;

@@ -46,6 +46,7 @@ class tls_transport final : public transport {
   bool has_unsent() const override { return !tls_.output().empty(); }
   std::string peer_name() const override { return tls_.peer(); }
   std::string recheck() override;
+  transport& innermost() noexcept override { return plain_->innermost(); }
 
   /// See `wire::tls_stream`.
   const std::string& why() const noexcept { return tls_.why(); }

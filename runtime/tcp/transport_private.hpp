@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/io_waiter_private.hpp>
 #include <coppice/actors/result.hpp>
+#include <coppice/runtime/base/byte_quota_private.hpp>
 
 #include <chrono>
 #include <cstddef>
@@ -58,6 +59,17 @@ class transport {
   virtual std::string peer_name() const { return {}; }
   /// Why the peer's certificate is no longer accepted; empty if it is.
   virtual std::string recheck() { return {}; }
+
+  /// The transport below all such layers. Only it has the following functions.
+  virtual transport& innermost() noexcept { return *this; }
+  /// All bytes that the peer's side has acknowledged so far.
+  virtual std::uint64_t acknowledged_bytes() const noexcept { return 0; }
+  /// Acknowledges the input at once, although no output follows.
+  virtual void acknowledge_input() {}
+  /// The kernel takes as much output as it can, which it also sends after the process has ended.
+  virtual void widen_send_buffer() {}
+  /// The kernel's receive buffer stops growing when that quota is used up.
+  virtual void limit_receive_buffer(const std::shared_ptr<detail::byte_quota>& /*to*/) {}
 };
 
 /// Thread-safe. Its callbacks run on one thread, and never within the call that passes them.

@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <chrono>
+#include <limits>
 #include <system_error>
 #include <utility>
 
@@ -92,20 +93,33 @@ void listener::wait() {
                       });
 }
 
+int listener::accept_one() {
+  socket_address from;
+  from.length = sizeof from.bytes;
+  const int descriptor =
+      ::accept4(socket_->native_handle(), from.get(), &from.length, SOCK_NONBLOCK | SOCK_CLOEXEC);
+  if (descriptor < 0) return errno;
+  reported_ = false;
+  to_.accepted(descriptor, path_.empty() ? to_string(from) : address_);
+  return 0;
+}
+
+/// A socket that is bound to a missing device gets no further SYN, but completes the handshakes
+/// that have begun. Linux allows that without privileges since 5.7.
+void listener::refuse_new() {
+  if (!socket_) return;
+  constexpr int missing_device = std::numeric_limits<int>::max();
+  const bool is_refusing = ::setsockopt(socket_->native_handle(), SOL_SOCKET, SO_BINDTOIFINDEX,
+                                        &missing_device, sizeof missing_device) == 0;
+  for (int left = SOMAXCONN; left > 0 && socket_ && accept_one() == 0;) --left;
+  if (!is_refusing) close();
+}
+
 void listener::accept_some() {
   for (int i = 0; i < accepted_at_once; ++i) {
     if (to_.may_accept && !to_.may_accept()) return;
-    socket_address from;
-    from.length = sizeof from.bytes;
-    const int descriptor =
-        ::accept4(socket_->native_handle(), from.get(), &from.length, SOCK_NONBLOCK | SOCK_CLOEXEC);
-    if (descriptor >= 0) {
-      reported_ = false;
-      to_.accepted(descriptor, path_.empty() ? to_string(from) : address_);
-      if (!socket_) return;
-      continue;
-    }
-    const int code = errno;
+    const int code = accept_one();
+    if (!socket_) return;
     if (code == EAGAIN || code == EWOULDBLOCK) break;
     if (code == EMFILE || code == ENFILE || code == ENOBUFS || code == ENOMEM)
       return back_off(code);

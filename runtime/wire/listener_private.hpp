@@ -35,6 +35,9 @@ class listener {
   result<void> open(const std::string& address);
   /// Begins to accept.
   void run();
+  /// Refuses further clients, and accepts those that have connected. `close` would reset them, and
+  /// they could not tell whether their request has been executed.
+  void refuse_new();
   void close() noexcept;
 
   /// With the port that was found.
@@ -44,6 +47,8 @@ class listener {
   result<void> bind_to(const socket_address& where);
   void wait();
   void accept_some();
+  /// Returns `errno`, or 0.
+  int accept_one();
   void back_off(int code);
 
   boost::asio::io_context& io_;

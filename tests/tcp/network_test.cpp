@@ -185,8 +185,8 @@ TEST_CASE("dials in flight raise the soft limit on descriptors and leave a reser
   net.dial("no port");
   REQUIRE(net.reaches(1, "not a valid address"));
   const long admitted = 300 - net.count("too few file descriptors are left");
-  CHECK(admitted > 128);
-  CHECK(admitted <= 192);
+  CHECK(admitted > 200);
+  CHECK(admitted <= 240);
 }
 
 TEST_CASE("the kernel takes little for a peer that does not read, and probes a quiet one") {
@@ -207,7 +207,7 @@ TEST_CASE("the kernel takes little for a peer that does not read, and probes a q
   };
   CHECK(option_of_link(server.address, SOL_SOCKET, SO_KEEPALIVE) == 1);
   CHECK(tcp_option(TCP_KEEPIDLE) == 60);
-  CHECK(tcp_option(TCP_KEEPINTVL) * tcp_option(TCP_KEEPCNT) == 120);
+  CHECK(tcp_option(TCP_KEEPINTVL) * tcp_option(TCP_KEEPCNT) == 1'215);
 }
 
 TEST_CASE("only its owner may connect to a listener's Unix socket") {
