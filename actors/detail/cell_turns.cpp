@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/cell_private.hpp>
 
 #include <coppice/actors/detail/attempt.hpp>
+#include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/detail/pending_replies.hpp>
@@ -350,11 +351,16 @@ bool inherit_chain(request& x, const request& r) {
 }
 
 error chain_too_long(const cell& where) {
-  return exceeded(lasting_limit::service,
-                  "the chain of asks is too long: more than " + std::to_string(max_call_chain) +
-                      " callers are waiting for one reply; let one actor ask the others in a loop, "
-                      "or pass the request on with `delegate` if the actor is not durable",
-                  where.path());
+  // Release 0.7 knows only the outer kind, by which it answers 500.
+  return error_access::declined(
+      error{errc::limit,
+            cause_of_kind(
+                static_cast<std::uint8_t>(lasting_limit::service),
+                "the chain of asks is too long: more than " + std::to_string(max_call_chain) +
+                    " callers are waiting for one reply; let one actor ask the others in a loop, "
+                    "or pass the request on with `delegate` if the actor is not durable",
+                where.path(), 0,
+                cause_of_kind(cause_kind::long_chain, "a request can list no more callers"))});
 }
 
 namespace {

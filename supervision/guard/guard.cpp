@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/guard/dispatcher_private.hpp>
 
+#include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/deferral_scope.hpp>
-#include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/actors/log.hpp>
 
 #include <algorithm>
@@ -129,7 +129,9 @@ void guard::dispatcher::answered(guarded_ask& x) {
   }
   x.uncertain = x.uncertain || may_have_run;
   drop_answer(x);
-  if (find_exceeded(lasting_limit::service, error{code, x.why}))
+  // Each guard in a chain that is too long would multiply the attempts of the guards before it.
+  // Other limits are retried, because a state that is too large can shrink.
+  if (code == errc::limit && find_cause(cause_kind::long_chain, x.why))
     return retry_or_give_up(x, false, code);
   // Each crash costs the supervisor a restart, so a request that crashes twice is not retried.
   retry_or_give_up(

@@ -96,6 +96,26 @@ class archive : public durable<upload, upload> {
   }
 };
 
+struct two_pages {
+  std::string front, back;
+};
+struct fill_page {
+  static constexpr std::string_view name = "outcome.fill_page";
+  bool is_back = false;
+  std::size_t bytes = 0;
+  int at = 0;
+  static constexpr auto key = &fill_page::at;
+  static constexpr bool idempotent = true;
+  using reply = done;
+};
+class leaflet : public durable<two_pages, fill_page> {
+ public:
+  done on(const fill_page& f) {
+    (f.is_back ? change().back : change().front).assign(f.bytes, 'x');
+    return {};
+  }
+};
+
 }  // namespace
 
 TEST_CASE("a change through the reference from change() is stored after a save or an erase") {
@@ -200,6 +220,23 @@ TEST_CASE("a message that is too large is not executed, opens no breaker, and us
   s.run.advance(1min);
   CHECK(s.metric("handled_total") == 2);
   CHECK(s.metric("dead") == 1);  // the third would make the state too large
+}
+
+TEST_CASE("a guard retries a change that is too large, because the state can shrink meanwhile") {
+  service s;
+  ref<fill_page> direct, guarded;
+  s.plant([&](children& top) {
+    direct = top.keyed<leaflet>("leaflets");
+    guarded = top.guard({.id = "guard", .retry = {1s, 1s, 2}}, direct);
+  });
+  REQUIRE(s.run.ask(direct, fill_page{.bytes = 700'000}));
+  auto asked = s.run.begin_ask(guarded, fill_page{.is_back = true, .bytes = 700'000});
+  s.run.advance(100ms);
+  REQUIRE(s.run.ask(direct, fill_page{.bytes = 0}));
+  s.run.advance(5s);
+  CHECK(asked.take());
+  CHECK(metrics::value(s.run.system(), "coppice_guard_repeats_total",
+                       {{"guard", guarded.path()}}) == 1);
 }
 
 TEST_CASE(
