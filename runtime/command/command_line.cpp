@@ -23,6 +23,7 @@
 #include <coppice/runtime/store/membership_private.hpp>
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <ctime>
 #include <filesystem>
@@ -318,6 +319,36 @@ int command_line::tell_about() {
   return 0;
 }
 
+/// Whether `name` is a flag of this command or of one above it.
+bool is_flag(const CLI::App* command, const std::string& name) {
+  for (; command; command = command->get_parent())
+    if (const CLI::Option* const option = command->get_option_no_throw(name))
+      return option->get_items_expected_max() == 0;
+  return false;
+}
+
+/// Describes an argument that an unset shell variable has probably left empty. CLI11 takes
+/// `--name=` for `--name`, so `--yes=` would confirm, and an option would consume an operand.
+std::string check_empty_values(const CLI::App* command, std::vector<std::string> words) {
+  constexpr std::array confirmations{"--yes",     "--all",     "--replace",          "--allow-down",
+                                     "--drained", "--no-copy", "--accept-unreadable"};
+  words.erase(std::ranges::find(words, "--"), words.end());
+  const bool needs_config =
+      std::ranges::none_of(words, [](const auto& word) { return word.starts_with("--data"); });
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    const std::string& word = words[i];
+    for (const CLI::App* const sub : command->get_subcommands({}))
+      if (sub->check_name(word)) command = sub;
+    if (word == "--config" && needs_config && i + 1 < words.size() && words[i + 1].empty())
+      return word + ": the path is empty; name a file, or omit the option";
+    if (!word.starts_with("--") || word.find('=') != word.size() - 1) continue;
+    const std::string name = word.substr(0, word.size() - 1);
+    if (!is_flag(command, name) || std::ranges::count(confirmations, name) > 0)
+      return word + ": the value after '=' is missing";
+  }
+  return {};
+}
+
 int command_line::run(int argc, const char* const* argv) {
   std::string name;  // as far as the commands go
   const auto deepest = [&] {
@@ -330,16 +361,10 @@ int command_line::run(int argc, const char* const* argv) {
     return std::pair{sub, depth};
   };
   try {
-    // CLI11 takes `--name=` for `--name`, so `--yes=$UNSET` would confirm.
-    for (int i = 1; i < argc && std::string_view{argv[i]} != "--"; ++i)
-      if (const std::string word = argv[i];
-          word.starts_with("--") && word.find('=') == word.size() - 1) {
-        to_.err << "coppice: " << word << ": the value after '=' is missing\n";
-        return exit_usage;
-      } else if ((word == "--data" || word == "--config") && i + 1 < argc && !*argv[i + 1]) {
-        to_.err << "coppice: " << word << ": the path is empty; name a file, or omit the option\n";
-        return exit_usage;
-      }
+    if (const std::string why = check_empty_values(&app_, {argv + 1, argv + argc}); !why.empty()) {
+      to_.err << "coppice: " << why << '\n';
+      return exit_usage;
+    }
     app_.parse(argc, argv);
   } catch (const CLI::CallForHelp&) {
     to_.out << app_.help();

@@ -25,6 +25,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
+#include <functional>
 #include <future>
 #include <map>
 #include <set>
@@ -168,6 +169,18 @@ struct program::implementation {
     return bound_flags.emplace_back(option);
   }
 
+  /// Whether `--name=` means `--name`. It does for a flag that confirms nothing, and for an option
+  /// if the next argument can only be its value.
+  bool ignores_equals_sign(const std::string& argument, const char* next) const {
+    const std::string flag = argument.substr(0, argument.find('='));
+    const CLI::Option* const option =
+        flag.starts_with("--") ? app.get_option_no_throw(flag) : nullptr;
+    if (!option) return false;
+    if (option->get_items_expected_max() == 0) return flag != "--accept-unreadable";
+    return argument == flag + '=' && next && *next != '-' && !option->get_allow_extra_args() &&
+           app.get_options(&CLI::Option::get_positional).empty();
+  }
+
   /// Undoes `escaped_arguments`. An empty `--data=` is refused, as it would select another store.
   void unescape_values() {
     for (CLI::Option* const option : app.get_options()) {
@@ -233,7 +246,8 @@ struct program::implementation {
     add_flags();
     unescape_values();
     try {
-      app.parse(detail::escaped_arguments(argc, argv));
+      app.parse(detail::escaped_arguments(
+          argc, argv, std::bind_front(&implementation::ignores_equals_sign, this)));
     } catch (const CLI::CallForHelp&) {
       std::fputs(app.help().c_str(), stdout);
       return 0;

@@ -28,10 +28,12 @@ bool is_ipv6_address(const std::string& text) {
 
 }  // namespace
 
-std::vector<std::string> escaped_arguments(int argc, const char* const* argv) {
+std::vector<std::string> escaped_arguments(int argc, const char* const* argv,
+                                           const argument_filter& is_exempt) {
   std::vector<std::string> all;
   for (int i = argc - 1; i > 0; --i) {
     std::string& text = all.emplace_back(argv[i]);
+    if (is_exempt(text, i + 1 < argc ? argv[i + 1] : nullptr)) continue;
     if (text.ends_with('=') || text.ends_with(']') || text.ends_with("{}")) text += '\0';
   }
   return all;

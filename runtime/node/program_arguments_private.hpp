@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -9,8 +10,12 @@
 /// arguments therefore get a final NUL, which no real argument contains.
 namespace coppice::detail {
 
+/// Whether CLI11 may interpret an argument. `next` is the one after it, or null.
+using argument_filter = std::function<bool(const std::string& argument, const char* next)>;
+
 /// In reverse order, as CLI11 expects them.
-std::vector<std::string> escaped_arguments(int argc, const char* const* argv);
+std::vector<std::string> escaped_arguments(int argc, const char* const* argv,
+                                           const argument_filter& is_exempt);
 /// Restores a value from such an argument.
 std::string unescaped_value(std::string value);
 

@@ -22,15 +22,36 @@ address = "127.0.0.1:7102"
 
 }  // namespace
 
-TEST_CASE("an empty path does not select the default cluster file") {
-  for (const std::string flag : {"--data", "--config"}) {
-    const auto refused = tools::coppice({"store", "restore", "copy.db", flag, ""});
-    CHECK(refused.code == 2);
-    CHECK(contains(refused.err, flag + ": the path is empty"));
-  }
+TEST_CASE("an empty --data selects the cluster's store, except as the target of a restore") {
+  const tools::folder here;
+  const std::string file = here.file("cluster.toml", two_nodes), copy = here.path + "/copy.db";
+  const auto backup = tools::coppice({"store", "backup", copy, "--config", file, "--data", ""});
+  CHECK(contains(backup.err, "shop.db: there is no store yet"));
+  const auto refused = tools::coppice({"store", "restore", copy, "--config", file, "--data", ""});
+  CHECK(refused.code == 2);
+  CHECK(contains(refused.err, "--data: the path is empty"));
+}
+
+TEST_CASE("an empty --config selects no cluster file, which matters only if one is needed") {
+  const tools::folder here;
+  const std::string data = here.path + "/own.db", copy = here.path + "/copy.db";
+  const auto backup = tools::coppice({"store", "backup", copy, "--config", "", "--data", data});
+  CHECK(contains(backup.err, "own.db: there is no store yet"));
+  const auto refused = tools::coppice({"status", "--config", ""});
+  CHECK(refused.code == 2);
+  CHECK(contains(refused.err, "--config: the path is empty"));
+}
+
+TEST_CASE("an empty value after = sets a flag that confirms nothing") {
+  const auto plain = tools::coppice({"config", "reference", "--markdown"});
+  REQUIRE(plain.code == 0);
+  CHECK(tools::coppice({"config", "reference", "--markdown="}).out == plain.out);
 }
 
 TEST_CASE("an empty value after = neither confirms nor takes the next argument") {
+  // The option of `chaos` takes a value, whereas `restart` has a flag of that name.
+  CHECK(contains(tools::coppice({"chaos", "--check=", "--help"}).err, "'=' is missing"));
+  CHECK(contains(tools::coppice({"queue", "retry", "jobs", "--all="}).err, "'=' is missing"));
   for (const std::string flag : {"--yes=", "--config="}) {
     const auto refused = tools::coppice({"drain", flag, "alpha"});
     CHECK(refused.code == 2);

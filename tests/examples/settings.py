@@ -78,8 +78,11 @@ def literal_values() -> None:
           re.escape("delays=1;2;3; zones=[::1];[::2];[0-9]+-[a-z];[::3];a;b;[::4];c;{};YQ==;\n"))
     shows(started("", "--zones", "[a]", "[db:80]", "[[a-z]]", "[fe80::1%lo]"),
           re.escape("zones=a;db:80;[a-z];[fe80::1%lo];\n"))
-    for flag in "--verbose=", "--verbose={}", "--no-cache=", "--accept-unreadable=":
-        shows(started("", flag, code=2), flag.split("=")[0] + ": '.*' is not true or false")
+    shows(started("", "--verbose=", "--no-cache={}", "--tree="), "verbose=1 caches=0 ")
+    shows(started("", "--greeting=", "hi", "--workers=", "2"), "greeting=hi ")
+    shows(started("", "--zones=", "a"), "zones=;a;\n")
+    shows(started("", "--accept-unreadable=", code=2),
+          "--accept-unreadable: '' is not true or false")
     shows(started("", "--port=", "--verbose", code=2), "--port: '' is not a whole number")
     shows(started("", "--data=", "--verbose", code=2), "--data: the value after '=' is missing")
 

@@ -56,6 +56,10 @@ class store_flags : public std::enable_shared_from_this<store_flags> {
         add("restore", "Restores the store from a backup; the cluster must be stopped.",
             [this](const store_location& at) { return restore(at, backup_, accepts_loss_, to_); });
     takes_backup(restoring, "from", "backup file written by `coppice store backup`");
+    // An unset variable must not make the cluster's own store the target.
+    restoring->get_option("--data")->check([](const std::string& path) {
+      return path.empty() ? "the path is empty; name a file, or omit the option" : "";
+    });
     restoring->add_flag("--yes", accepts_loss_,
                         "ignore connections that may be dead or of another cluster");
   }
