@@ -220,7 +220,7 @@ void channel_member::on_time_used(tick since) noexcept {
 void channel_member::on_load_changed(std::uint64_t higher) noexcept {
   if (higher / one_event * block_step % buffer_budget::unit_bytes != 0) return;
   const std::lock_guard lock{mutex_};
-  envelopes_.set(is_dropping_ ? 0 : load_ / one_event * block_step, *this);
+  envelopes_.set(is_dropping_ ? 0 : load_ / one_event * block_step, pace::unmeasured, *this);
 }
 
 std::size_t channel_member::droppable_bytes() const noexcept {
@@ -236,7 +236,7 @@ void channel_member::begin_drop(std::shared_ptr<channel_backlog::drop_group> gro
     is_dropping_ = true;
     drop_group_ = std::move(group);
     channel_->add_dropping(*drop_group_, dropping_bytes_);
-    envelopes_.set(0, *this);
+    envelopes_.set(0, pace::unmeasured, *this);
   }
   incarnation_ref::post_to_address(
       *actor_, [self = shared_from_this()]() noexcept { self->drop_waiting(); });
