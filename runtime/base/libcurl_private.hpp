@@ -32,6 +32,13 @@ inline bool initialise() {
 inline easy make_easy() { return easy{initialise() ? curl_easy_init() : nullptr}; }
 inline multi make_multi() { return multi{initialise() ? curl_multi_init() : nullptr}; }
 
+/// For `CURLOPT_SHARE`: connections apart from the multi handle's. Null on failure.
+inline std::shared_ptr<CURLSH> make_connection_pool() {
+  std::shared_ptr<CURLSH> pool{curl_share_init(), deleter<&curl_share_cleanup>{}};
+  curl_share_setopt(pool.get(), CURLSHOPT_SHARE, CURL_LOCK_DATA_CONNECT);
+  return pool;
+}
+
 /// Returns false, and leaves the list unchanged, if there is no memory.
 inline bool append(header_list& to, const std::string& line) {
   curl_slist* const head = curl_slist_append(to.get(), line.c_str());

@@ -36,6 +36,9 @@ class http_collector final : public collector {
     curl_easy_getinfo(easy_.get(), CURLINFO_RETRY_AFTER, &retry_after);
     got.retry_after_seconds = retry_after;
     curl_multi_remove_handle(multi_.get(), easy_.get());
+    // libcurl would reuse an HTTP/2 connection that has gone silent. The multi handle owns it.
+    if (outcome == CURLE_OPERATION_TIMEDOUT)
+      if (auto fresh = libcurl::make_multi()) multi_ = std::move(fresh);
     if (outcome == CURLE_ABORTED_BY_CALLBACK)
       return error{errc::stopped, "it has not answered before the node's shutdown"};
     if (outcome != CURLE_OK) return error{errc::unreachable, curl_easy_strerror(outcome)};
@@ -69,7 +72,7 @@ class http_collector final : public collector {
   }
 
   const std::string url_;
-  const libcurl::multi multi_ = libcurl::make_multi();
+  libcurl::multi multi_ = libcurl::make_multi();
   const libcurl::header_list headers_ = libcurl::json_headers();
   const libcurl::easy easy_ = libcurl::make_easy();
 };

@@ -107,12 +107,21 @@ std::size_t take_header(char* data, std::size_t, std::size_t size, void* to) {
   return size;
 }
 
+/// Null without TLS. The local port would not do, because libcurl 7.88 omits it after a reuse.
+const void* tls_connection_of(CURL* handle) {
+  const curl_tlssessioninfo* session = nullptr;
+  curl_easy_getinfo(handle, CURLINFO_TLS_SSL_PTR, &session);
+  return session ? session->internals : nullptr;
+}
+
 /// libcurl resends a request if a reused connection fails. The server may have handled it, so only
 /// idempotent requests are allowed to be resent.
 int before_it_is_sent(void* of, char*, char*, int, int) {
   auto& t = *static_cast<transfer*>(of);
   const bool again = t.times_sent++ > 0;
   t.header_complete = false;
+  t.connection = tls_connection_of(t.at);
+  if (t.connection) t.sent_at = std::chrono::steady_clock::now();
   return again && !t.what.idempotent() ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
 }
 
