@@ -67,7 +67,7 @@ coppice_module(queue)
 coppice_module(single)
 coppice_module(catalog)
 coppice_module(process Boost::headers)
-coppice_module(trace Boost::headers CURL::libcurl)
+coppice_module(trace Boost::headers OpenSSL::SSL CURL::libcurl)
 target_compile_definitions(coppice_trace PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
 target_compile_definitions(coppice_runtime PRIVATE COPPICE_WITH_COLLECTOR)
 coppice_module(dashboard Boost::headers)
@@ -139,7 +139,7 @@ file(GLOB_RECURSE command_sources CONFIGURE_DEPENDS command/*.cpp)
 list(FILTER command_sources EXCLUDE REGEX /main\\.cpp$)
 add_library(coppice_command_parts OBJECT ${command_sources})
 target_link_libraries(coppice_command_parts PUBLIC coppice_runtime
-                      PRIVATE CLI11::CLI11 Boost::headers CURL::libcurl)
+                      PRIVATE CLI11::CLI11 Boost::headers OpenSSL::SSL CURL::libcurl)
 cmake_path(RELATIVE_PATH CMAKE_INSTALL_FULL_DOCDIR BASE_DIRECTORY "${CMAKE_INSTALL_FULL_BINDIR}"
            OUTPUT_VARIABLE bindir_to_docdir)
 target_compile_definitions(coppice_command_parts PRIVATE COPPICE_VERSION="${PROJECT_VERSION}"

@@ -2,12 +2,18 @@
 #pragma once
 
 #include <curl/curl.h>
+#include <openssl/ssl.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdlib>
+#include <ctime>
 #include <memory>
+#include <optional>
 #include <string>
+#include <string_view>
 
 /// Owners for libcurl's handles, and the options that its users share.
 ///
@@ -54,19 +60,59 @@ inline header_list json_headers() {
   return all;
 }
 
-/// Unlike the `curl` command, libcurl ignores OpenSSL's variables for the system's authorities. An
-/// unreadable bundle is skipped, because it would fail every request.
+/// Whether libcurl's TLS objects are those of the OpenSSL that this program links.
+inline bool uses_our_openssl() {
+  const char* const backend = curl_version_info(CURLVERSION_NOW)->ssl_version;
+  return backend &&
+         std::string_view{backend}.starts_with("OpenSSL/" OPENSSL_MSTR(OPENSSL_VERSION_MAJOR) ".");
+}
+
+/// A `CURLOPT_SSL_CTX_FUNCTION` with the effect of `CURLOPT_CAPATH`. OpenSSL ignores a directory
+/// that the store already has.
+inline CURLcode add_authority_directory(CURL*, void* context, void* directory) {
+  X509_STORE* const store = SSL_CTX_get_cert_store(static_cast<SSL_CTX*>(context));
+  const bool added = X509_STORE_load_path(store, static_cast<const char*>(directory)) == 1;
+  return added ? CURLE_OK : CURLE_SSL_CACERT_BADFILE;
+}
+
+/// The seconds since the bundle was modified; nothing if it is empty or cannot be read.
+inline std::optional<long> bundle_age(const char* path) {
+  struct stat file {};
+  if (!path || ::stat(path, &file) != 0 || !S_ISREG(file.st_mode) || file.st_size == 0 ||
+      ::access(path, R_OK) != 0)
+    return std::nullopt;
+  return std::time(nullptr) - file.st_mtime;
+}
+
+/// Trusts the system's bundle and its directory of hashed names. Unlike the `curl` command, libcurl
+/// ignores the variables that replace them. An unusable `SSL_CERT_FILE` is skipped, because it
+/// would fail every request.
 inline void trust_system(CURL* handle) {
-  if (const char* const file = ::secure_getenv("SSL_CERT_FILE"); file && ::access(file, R_OK) == 0)
-    curl_easy_setopt(handle, CURLOPT_CAINFO, file);
-  if (const char* const directory = ::secure_getenv("SSL_CERT_DIR"); directory && *directory)
-    curl_easy_setopt(handle, CURLOPT_CAPATH, directory);
+  const char* bundle = ::secure_getenv("SSL_CERT_FILE");
+  std::optional<long> age = bundle_age(bundle);
+  if (!age) {
+    curl_easy_getinfo(handle, CURLINFO_CAINFO, &bundle);
+    age = bundle_age(bundle);
+  }
+  const char* directory = ::secure_getenv("SSL_CERT_DIR");
+  if (!directory || !*directory) curl_easy_getinfo(handle, CURLINFO_CAPATH, &directory);
+  if (age) {
+    curl_easy_setopt(handle, CURLOPT_CAINFO, bundle);
+    // A cached bundle expires if it is older than the file.
+    curl_easy_setopt(handle, CURLOPT_CA_CACHE_TIMEOUT, std::clamp(*age, 0L, 3'600L));
+  }
+  // With a CAPATH, libcurl would parse the whole bundle again for each connection.
+  if (age && directory && uses_our_openssl()) {
+    curl_easy_setopt(handle, CURLOPT_SSL_CTX_FUNCTION, &add_authority_directory);
+    curl_easy_setopt(handle, CURLOPT_SSL_CTX_DATA, directory);
+    directory = nullptr;
+  }
+  curl_easy_setopt(handle, CURLOPT_CAPATH, directory);
 }
 
 /// Allows only HTTP and HTTPS, uses no signals, and never waits for a hung DNS lookup when a
 /// transfer ends. Sets all options, and returns the first failure.
 inline CURLcode set_client_options(CURL* handle, const char* user_agent) {
-  trust_system(handle);
   for (const CURLcode code : {curl_easy_setopt(handle, CURLOPT_PROTOCOLS_STR, "http,https"),
                               curl_easy_setopt(handle, CURLOPT_USERAGENT, user_agent),
                               curl_easy_setopt(handle, CURLOPT_NOSIGNAL, 1L),

@@ -52,6 +52,7 @@ class http_collector final : public collector {
     };
     set(CURLOPT_URL, url_.c_str());
     libcurl::set_client_options(easy_.get(), "coppice/" COPPICE_VERSION);
+    libcurl::trust_system(easy_.get());
     set(CURLOPT_TIMEOUT_MS, export_timeout_ms);
     set(CURLOPT_HTTPHEADER, headers_.get());
     set(CURLOPT_POSTFIELDSIZE, static_cast<long>(json.size()));

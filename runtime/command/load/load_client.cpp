@@ -93,6 +93,7 @@ client::slot& client::take_slot() {
   set_option(easy, CURLOPT_PRIVATE, &made);
   set_option(easy, CURLOPT_ERRORBUFFER, made.message.data());
   require_ok(libcurl::set_client_options(easy, "coppice/" COPPICE_VERSION));
+  libcurl::trust_system(easy);
   set_option(easy, CURLOPT_PROXY, "");
   set_option(easy, CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
   set_option(easy, CURLOPT_TIMEOUT_MS, long{timeout_.count()});

@@ -195,7 +195,8 @@ void transfer::prepare(CURL* x, const client_options& options) {
   set(CURLOPT_HEADERDATA, this);
   set(CURLOPT_PREREQFUNCTION, &before_it_is_sent);
   set(CURLOPT_PREREQDATA, this);
-  libcurl::trust_only(x, options.ca);
+  if (!options.ca.empty()) libcurl::trust_only(x, options.ca);
+  else if (host.starts_with("https:")) libcurl::trust_system(x);
   if (options.public_only) {
     set(CURLOPT_PROXY, "");
     set(CURLOPT_OPENSOCKETFUNCTION, &open_public);
