@@ -140,4 +140,15 @@ inline long response_status(CURL* handle) {
   return status;
 }
 
+/// An HTTP/2 server may send its whole response before it has read the request, and then end the
+/// stream (RFC 9113, 8.1). libcurl 7.88 reports an error although it has delivered that response.
+inline bool is_early_response(CURL* handle, CURLcode outcome) {
+  if (outcome != CURLE_HTTP2_STREAM && outcome != CURLE_PARTIAL_FILE) return false;
+  curl_off_t announced = -1, received = 0;
+  curl_easy_getinfo(handle, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &announced);
+  curl_easy_getinfo(handle, CURLINFO_SIZE_DOWNLOAD_T, &received);
+  const long status = response_status(handle);
+  return status == 204 || (status >= 200 && received == announced);
+}
+
 }  // namespace coppice::libcurl

@@ -30,7 +30,8 @@ class http_collector final : public collector {
     reply got;
     prepare(json, got.body);
     curl_multi_add_handle(multi_.get(), easy_.get());
-    const CURLcode outcome = run(give_up);
+    CURLcode outcome = run(give_up);
+    if (libcurl::is_early_response(easy_.get(), outcome)) outcome = CURLE_OK;
     got.status = static_cast<unsigned>(libcurl::response_status(easy_.get()));
     curl_off_t retry_after = 0;
     curl_easy_getinfo(easy_.get(), CURLINFO_RETRY_AFTER, &retry_after);

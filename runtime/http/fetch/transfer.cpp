@@ -255,7 +255,7 @@ std::unique_ptr<transfer> transfer::finish(CURLcode how, const client_options& o
       tunnel_status >= 300 && times_sent == 0
           ? "the proxy has refused the tunnel with status " + std::to_string(tunnel_status)
           : curl_easy_strerror(how);
-  if (how == CURLE_OK) {
+  if (how == CURLE_OK || (header_complete && libcurl::is_early_response(at, how))) {
     if (!header_complete) end_header(*this);  // libcurl accepts a response without the empty line
     if (redirecting) return follow_redirect(options);
     for (const auto& [name, value] : answer.headers)
