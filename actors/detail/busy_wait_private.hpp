@@ -9,6 +9,8 @@ namespace coppice::detail {
 inline void spin_pause() noexcept {
 #if defined(__x86_64__) || defined(__i386__)
   __builtin_ia32_pause();
+#elif defined(__aarch64__)
+  __asm__ __volatile__("isb");  // `yield` takes no time on a core without hardware threads
 #endif
 }
 

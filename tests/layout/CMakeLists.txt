@@ -41,6 +41,10 @@ add_test(NAME layout.header_flags
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/header_flags.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(layout.header_flags PROPERTIES LABELS layout)
 
+add_test(NAME layout.spin_pause
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/spin_pause.sh ${PROJECT_SOURCE_DIR})
+set_tests_properties(layout.spin_pause PROPERTIES LABELS layout SKIP_RETURN_CODE 77)
+
 add_test(NAME layout.error_texts
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/error_texts.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(layout.error_texts PROPERTIES LABELS layout)
