@@ -154,6 +154,7 @@ smoke_test(postgresql_visibility "a node creates no store beside*,row-level secu
            --subcase=directly)
 smoke_test(postgresql_dial "store.ca verifies*,a backup accepts a read-only*,a silent name server*")
 smoke_test(haproxy "behind HAProxy*")
+smoke_test(haproxy_client "the manual's client delivers*")
 smoke_test(nginx_client "with nginx*")
 smoke_test(rabbitmq "events wait with RabbitMQ*")
 

@@ -124,4 +124,4 @@ batch(simulation placement placement_chaos)
 batch(simulation follow remote_room collector zone)
 
 batch(trace context export stored turn wire actor_tools delegation)
-batch(tcp socket find_frame output lost_connection random_peers)
+batch(tcp socket find_frame output lost_connection random_peers uploader)

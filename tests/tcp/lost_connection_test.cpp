@@ -2,14 +2,11 @@
 // What an actor handles while it has no working connection.
 #include "virtual_service.hpp"
 
-#include <coppice/actors/outside.hpp>
 #include <coppice/actors/postpone.hpp>
-#include <coppice/runtime/base/buffer_budget_private.hpp>
 
 #include <doctest/doctest.h>
 
 #include <string>
-#include <utility>
 
 using namespace tcp_tests;
 using coppice::testing::tcp_peer;
@@ -19,47 +16,6 @@ namespace {
 
 struct report {
   std::string text;
-};
-
-class uploader : public coppice::actor<tcp::frame, report> {
- public:
-  explicit uploader(history* seen) : seen_(*seen) {}
-
-  void started() {
-    coppice::postpone<report>(*this, true);
-    const tcp::connect_options options{.address = "collector:9000", .delimiter = "\n"};
-    tcp::connect(*this, options).then([this](const coppice::result<tcp::socket>& connected) {
-      socket_ = connected.value();  // an error makes the actor fail
-      coppice::postpone<report>(*this, false);
-    });
-  }
-  coppice::task<> on(const report& r) {
-    socket_.write(r.text);
-    auto sending = socket_.room(*this);
-    const auto sent = co_await sending;
-  }
-  void on(const tcp::frame& f) { seen_.add(f.bytes); }
-
- private:
-  history& seen_;
-  tcp::socket socket_;
-};
-
-struct uploading_service {
-  void send_reports(int count, std::size_t bytes) {
-    for (int i = 0; i < count; ++i)
-      REQUIRE(coppice::outside{run.system()}.offer(
-          reports, report{std::to_string(i) + std::string(bytes, ' ')}));
-    run.run_until_idle();
-  }
-
-  history seen;
-  coppice::testing::executor run;
-  coppice::ref<report> reports;
-  coppice::supervised_tree tree{run.system(), "top", [this](coppice::children& top) {
-                                  reports = top.add<uploader>(
-                                      {.id = "uploader", .backoff = {}, .park = true}, &seen);
-                                }};
 };
 
 /// Gives up on its server after a second.
@@ -136,63 +92,6 @@ class crowded : public coppice::actor<tcp::frame, filler, report> {
 };
 
 }  // namespace
-
-TEST_CASE_FIXTURE(uploading_service,
-                  "after a reset, the next incarnation gets the waiting messages") {
-  tcp_server server{run.system(), {.delimiter = "\n"}};
-  run.run_until_idle();
-  tcp_peer hung = server.accept().value();
-  hung.set_reading(false);
-  send_reports(1'000, 10'000);
-  std::string frames;
-  SUBCASE("without any input") {}
-  SUBCASE("with frames behind those messages") {
-    hung.write_raw("one\ntwo\n");
-    run.run_until_idle();
-    hung.write_raw("three\nfo");
-    frames = "one two three";
-  }
-  hung.reset();
-  run.advance(1s);
-  CHECK(seen.text() == frames);
-  const strings rest = server.accept().value().read();
-  REQUIRE(rest.size() == 993);  // seven were written to the first connection
-  CHECK(std::stoi(rest.front()) == 7);
-  CHECK(std::stoi(rest.back()) == 999);
-}
-
-TEST_CASE_FIXTURE(uploading_service, "a client keeps its messages while it backs off, and parks") {
-  run.run_until_idle();
-  const coppice::detail::cell& actor = *coppice::detail_ref::get(reports);
-  send_reports(3, 0);
-  run.advance(10s);
-  CHECK(actor.incarnation() < 10);
-  strings expected{"0", "1", "2"};
-  SUBCASE("during a long outage") {
-    expected.clear();  // parking makes them dead letters
-    run.advance(10min);
-    CHECK(actor.incarnation() < 100);
-    CHECK(coppice::outside{run.system()}.offer(reports, report{}).error().code() ==
-          coppice::errc::parked);
-  }
-  SUBCASE("during a short one") {}
-  tcp_server server{run.system(), {.delimiter = "\n"}};
-  run.advance(11s);
-  CHECK(server.accept().value().read() == expected);
-}
-
-TEST_CASE_FIXTURE(uploading_service,
-                  "an outgoing socket's buffer counts towards the node's memory") {
-  coppice::detail::buffer_budget::of(coppice::detail::core_of(run.system()))
-      ->on_reading(5 * mib, 0);
-  tcp_server server{run.system(), {.delimiter = "\n"}};
-  run.run_until_idle();
-  tcp_peer hung = server.accept().value();
-  hung.set_reading(false);
-  send_reports(1, 3 * mib);
-  run.advance(1s);
-  CHECK(server.accept());
-}
 
 TEST_CASE("no event of a socket is delivered after its close") {
   for (const bool postpones : {false, true})
