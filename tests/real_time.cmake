@@ -32,8 +32,8 @@ real_time_files(command backup bring_up failure_views load modes output pids rem
 real_time_files(config kafka mutation)
 real_time_files(dashboard nodes)
 real_time_files(durable cluster durable)
-real_time_files(http buffers client door fetch hostile origins overload protocol server stream tls
-                trouble)
+real_time_files(http buffers client door fetch hostile lifecycle origins overload protocol server
+                stream tls trouble)
 real_time_files(ownership blocking)
 real_time_files(process external faults isolated throwing_move)
 real_time_files(queue node_stop watch_thread)

@@ -29,7 +29,8 @@ std::shared_ptr<buffer_budget> buffer_budget::of(core& home) {
 /// The allowance ends where a node refuses requests. The minimum keeps healthy connections open on
 /// a node that is full for another reason. The upper bounds leave room for what is not counted yet,
 /// such as the copy that a growing buffer needs.
-void buffer_budget::on_reading(std::uint64_t limit, std::uint64_t used) {
+void buffer_budget::set_limits(std::uint64_t limit, std::uint64_t used) {
+  limit_ = limit;
   const std::uint64_t others = used - std::min<std::uint64_t>(used, held_);
   const auto room = [&](std::uint64_t node_percent, std::uint64_t own_percent) -> std::size_t {
     if (limit == 0) return byte_quota::unlimited;
@@ -37,14 +38,37 @@ void buffer_budget::on_reading(std::uint64_t limit, std::uint64_t used) {
     return std::clamp(target - std::min(target, others), limit / 16,
                       std::max(limit / 16, limit / 100 * own_percent));
   };
-  allowed_ = room(85, 55);
-  maximum_ = room(92, 65);
+  allowed_ = room(85, 45);
+  maximum_ = room(90, 55);
   receive_buffers_->limit(limit == 0 ? byte_quota::unlimited : limit / 8);
+}
+
+void buffer_budget::on_reading(std::uint64_t limit, std::uint64_t used) {
+  set_limits(limit, used);
   enforce();
+}
+
+void buffer_budget::set_meter(meter of_node) {
+  const std::lock_guard lock{meter_mutex_};
+  meter_ = std::move(of_node);
+}
+
+void buffer_budget::measure_again(std::size_t uncounted_bytes) {
+  const std::unique_lock lock{meter_mutex_, std::try_to_lock};
+  if (!lock || !meter_) return;
+  const auto begin = std::chrono::steady_clock::now();
+  if (begin < next_measurement_) return;
+  if (const std::uint64_t limit = limit_; const auto used = meter_(limit))
+    set_limits(limit, *used - std::min<std::uint64_t>(*used, uncounted_bytes));
+  // At most a tenth of the time, unless the thread was preempted.
+  const auto took = std::chrono::steady_clock::now() - begin;
+  next_measurement_ =
+      begin + std::min<std::chrono::nanoseconds>(10 * took, std::chrono::milliseconds{5});
 }
 
 bool buffer_budget::make_room(std::size_t bytes) {
   if (held_ + bytes <= allowed_) return true;
+  if (bytes > maximum_) measure_again(bytes);  // the last reading may have included them
   if (bytes <= maximum_) release_for(bytes);
   // One large buffer may exceed the allowance, but many must leave room for those that grow.
   return held_ + bytes <= (held_ > allowed_ / 2 ? allowed_ : maximum_);
@@ -75,10 +99,15 @@ buffer_budget::holder_map::iterator buffer_budget::next_to_release(std::size_t f
 }
 
 void buffer_budget::release_for(std::size_t further_bytes) {
-  for (;;) {
+  for (bool is_first = true;; is_first = false) {
     std::unique_lock lock{mutex_};
     const auto next = next_to_release(further_bytes);
     if (next == holders_.end()) return;
+    if (is_first) {
+      lock.unlock();
+      measure_again(further_bytes);
+      continue;
+    }
     const std::weak_ptr<buffer_holder> chosen = remove(next);
     lock.unlock();
     if (const auto holder = chosen.lock()) holder->release_buffers();

@@ -6,12 +6,15 @@
 
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -75,6 +78,11 @@ class buffer_budget {
   /// Sets how much the holders may keep, from a reading of the node's memory. A `limit` of 0, as
   /// before the first call, allows any amount.
   void on_reading(std::uint64_t limit, std::uint64_t used);
+  /// Returns the bytes that now count towards that limit.
+  using meter = std::function<std::optional<std::uint64_t>(std::uint64_t limit)>;
+  /// The budget measures again before it releases a holder, because an allocator may keep what
+  /// earlier ones have freed. The previous meter is not called after this returns.
+  void set_meter(meter of_node);
   /// Releases holders until the rest fits. Call it after growing, and without any lock that a
   /// `release_buffers` takes.
   void enforce() {
@@ -101,6 +109,9 @@ class buffer_budget {
   void add(const rank& at, std::weak_ptr<buffer_holder> holder);
   std::weak_ptr<buffer_holder> remove(holder_map::iterator holder);
   holder_map::iterator next_to_release(std::size_t further_bytes);
+  void set_limits(std::uint64_t limit, std::uint64_t used);
+  /// `uncounted_bytes` are allocated, and are about to be counted.
+  void measure_again(std::size_t uncounted_bytes);
   void release_for(std::size_t further_bytes);
 
   std::atomic<std::size_t> held_{0}, allowed_{byte_quota::unlimited};
@@ -108,6 +119,10 @@ class buffer_budget {
   std::array<std::atomic<std::size_t>, 4> by_pace_{};
   const std::shared_ptr<byte_quota> receive_buffers_ =
       std::make_shared<byte_quota>(byte_quota::unlimited);
+  std::atomic<std::uint64_t> limit_{0};
+  std::mutex meter_mutex_;
+  meter meter_;
+  std::chrono::steady_clock::time_point next_measurement_{};
   std::mutex mutex_;
   holder_map holders_;
   std::uint64_t next_number_ = std::numeric_limits<std::uint64_t>::max();

@@ -34,15 +34,12 @@ class peer_progress {
   using duration = std::chrono::milliseconds;
 
   /// Output begins to wait, or gets its whole time again.
-  void start(time_point now) noexcept {
-    progress_at_ = checked_at_ = now;
-    has_checked_ = false;
-  }
+  void start(time_point now) noexcept { started_at_ = progress_at_ = checked_at_ = now; }
   /// `acknowledged`: all bytes since the connection began.
   void on_checked(std::uint64_t acknowledged, time_point now) noexcept {
     const bool has_changed = std::exchange(acknowledged_, acknowledged) != acknowledged;
     // A peer that never reads also acknowledges the first bytes, which fill its receive buffer.
-    has_moved_ = (std::exchange(has_checked_, true) && has_changed) || has_moved_;
+    has_moved_ = has_moved_ || (has_changed && checked_at_ - started_at_ >= filling_time);
     if (has_changed) progress_at_ = now;
     checked_at_ = now;
   }
@@ -66,11 +63,11 @@ class peer_progress {
   }
 
  private:
-  static constexpr duration stalled_after{2'000};
+  static constexpr duration filling_time{500}, stalled_after{2'000};
 
-  time_point progress_at_{}, checked_at_{};
+  time_point started_at_{}, progress_at_{}, checked_at_{};
   std::uint64_t acknowledged_ = 0;
-  bool has_checked_ = false, has_moved_ = false;
+  bool has_moved_ = false;
 };
 
 }  // namespace coppice::detail

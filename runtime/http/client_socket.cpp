@@ -55,8 +55,10 @@ bool client_socket::begin_tls() {
 bool client_socket::receive() {
   if (state_ != input_state::open || !std::exchange(is_readable_, false)) return false;
   if (expected_tls_ && !begin_tls()) return true;
-  last_received_ = server_clock::now();
-  if (link_->read(input_.back()) == transport_status::open) return true;
+  const std::uint64_t before = plain_->received_bytes();
+  const transport_status got = link_->read(input_.back());
+  if (plain_->received_bytes() != before) last_received_ = server_clock::now();
+  if (got == transport_status::open) return true;
   const bool is_refused = tls_ && !tls_->is_established() && !tls_->why().empty();
   state_ = is_refused ? input_state::tls_refused : input_state::ended;
   return true;

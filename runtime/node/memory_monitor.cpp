@@ -54,8 +54,29 @@ memory_monitor::memory_monitor(core& home, node_log& log, memory_reader reader, 
     : home_(home),
       log_(log),
       hooks_(std::move(to_node)),
+      buffers_(buffer_budget::of(home)),
       reader_(std::move(reader)),
-      thread_(periodic_thread("coppice-limit", [this] { return step(); })) {}
+      thread_(periodic_thread("coppice-limit", [this] { return step(); })) {
+  buffers_->set_meter([this](std::uint64_t limit) {
+    const auto used = used_of(limit);
+    // An allocator keeps what one thread has freed from the others, so it would fill the node.
+    return used > limit / 4 * 3 && return_free_memory() ? used_of(limit) : used;
+  });
+}
+
+memory_monitor::~memory_monitor() { buffers_->set_meter({}); }
+
+memory_reading memory_monitor::read() {
+  const std::lock_guard lock{reading_};
+  return reader_.read();
+}
+
+std::optional<std::uint64_t> memory_monitor::used_of(std::uint64_t limit) {
+  std::optional<std::uint64_t> used;
+  for (const memory_usage& each : read().limits)
+    if (each.limit == limit) used = std::max(used.value_or(0), each.used);
+  return used;
+}
 
 std::chrono::milliseconds memory_monitor::step() {
   if (is_trim_due_) return_free_memory();
@@ -78,7 +99,10 @@ void memory_monitor::scan() {
   const std::lock_guard lock{measuring_};
   // One more scan after the last child has ended empties the list.
   const bool had_children = std::exchange(has_children_, has_child_processes());
-  if (had_children || has_children_) reader_.find_descendants();
+  if (had_children || has_children_) {
+    const std::lock_guard reading{reading_};
+    reader_.find_descendants();
+  }
   backlog_ = home_.memory == memory_pressure::none ? 0 : backlog_bytes(home_.metrics);
 }
 
@@ -87,15 +111,15 @@ memory_rules::verdict memory_monitor::measure(bool is_otherwise_ready) {
   if (is_otherwise_ready && home_.memory != memory_pressure::critical) scan();
   const std::lock_guard lock{measuring_};
   const clock::time_point now = clock::now();
-  memory_reading reading = reader_.read();
+  memory_reading reading = read();
   reading.backlog = backlog_;
-  reading.buffers = buffer_budget::of(home_)->held_bytes();
+  reading.buffers = buffers_->held_bytes();
   reading.is_otherwise_ready = is_otherwise_ready;
   memory_rules::verdict next = rules_.decide(reading, now);
   if (home_.memory != next.pressure) home_.memory = next.pressure;  // workers read its cache line
   has_been_ready_ = next.has_been_ready;
   if (next.usage.limit != usage_.limit) store::limit_page_caches(next.usage.limit / 8);
-  buffer_budget::of(home_)->on_reading(next.usage.limit, next.usage.used);
+  buffers_->on_reading(next.usage.limit, next.usage.used);
   if (next.reclaims) {
     home_.reclaimers.run();
     is_trim_due_ = true;  // at the next step, when the actors have ended
@@ -121,13 +145,15 @@ void memory_monitor::when_ready(std::function<void()> then) {
 }
 
 /// This locks the allocators, so it may take only a twentieth of the time.
-void memory_monitor::return_free_memory() {
+bool memory_monitor::return_free_memory() {
+  const std::unique_lock lock{trimming_, std::try_to_lock};
   const clock::time_point start = clock::now();
-  if (start < next_trim_) return;
+  if (!lock || start < next_trim_) return false;
   trim_pool();
   ::malloc_trim(0);
   next_trim_ = start + 20 * (clock::now() - start);
   is_trim_due_ = false;
+  return true;
 }
 
 /// The pressure can change many times a second, so operators see its recent peak.

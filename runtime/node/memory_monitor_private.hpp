@@ -18,6 +18,8 @@
 
 namespace coppice::detail {
 
+class buffer_budget;
+
 /// The shell around `memory_rules`. It has its own thread, because all workers may be busy while
 /// the memory fills. Thread-safe.
 class memory_monitor {
@@ -33,6 +35,7 @@ class memory_monitor {
       "the node has refused requests for lack of memory for five minutes";
 
   memory_monitor(core& home, node_log& log, memory_reader reader, hooks to_node);
+  ~memory_monitor();
 
   /// Before the actor system stops.
   void stop() { thread_ = {}; }
@@ -52,18 +55,27 @@ class memory_monitor {
 
   std::chrono::milliseconds step();
   memory_rules::verdict measure(bool is_otherwise_ready);
+  memory_reading read();
   void scan();
-  void return_free_memory();
+  std::optional<std::uint64_t> used_of(std::uint64_t limit);
+  /// False: it is too early for that.
+  bool return_free_memory();
   void report(const memory_rules::verdict& latest, clock::time_point now);
 
   core& home_;
   node_log& log_;
   const hooks hooks_;
   std::atomic<bool> is_exhausted_{false}, has_been_ready_{false}, is_trim_due_{false};
-  clock::time_point next_scan_{}, next_trim_{};  ///< only for the monitor's thread
+  clock::time_point next_scan_{};  ///< only for the monitor's thread
+  const std::shared_ptr<buffer_budget> buffers_;
+
+  std::mutex trimming_;
+  clock::time_point next_trim_{};
+
+  std::mutex reading_;  ///< no other lock is taken under it
+  memory_reader reader_;
 
   std::mutex measuring_;  ///< protects the next group of members, and is locked before `mutex_`
-  memory_reader reader_;
   memory_rules rules_;
   bool has_children_ = false;
   std::uint64_t backlog_ = 0;

@@ -52,9 +52,10 @@ struct connect_request {
 ///       coppice::postpone<report>(*this, true);
 ///       tcp::connect(*this, options_).then([this](const coppice::result<tcp::socket>& opened) {
 ///         socket_ = opened.value();
-///         coppice::postpone<report>(*this, false);
+///         socket_.write("ping");  // a proxy accepts connections even while its server is down
 ///       });
 ///     }
+///     void on(const tcp::frame&) { coppice::postpone<report>(*this, false); }
 ///
 /// When the connection is lost, the actor fails, and its supervisor's backoff reconnects. Do not
 /// await the connection in the `started` of a static child, because an unavailable server would

@@ -268,6 +268,7 @@ socket_core::usage socket_core::on_tick() {
               std::min(state_.unsent().size(), profile_->rules.spare_bytes), buffering_since_,
               state_.pace(now) == detail::pace::stalled};
   });
+  memory_.enforce();
   return used;
 }
 

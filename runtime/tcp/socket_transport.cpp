@@ -56,7 +56,6 @@ void socket_transport::acknowledge_input() {
 /// when reading pauses. A fixed size would slow down every distant peer.
 void socket_transport::check_receive_buffer() {
   constexpr std::size_t free_bytes = std::size_t{256} * 1024;
-  unchecked_input_ = 0;
   int size = 0;
   socklen_t length = sizeof size;
   ::getsockopt(socket_.get(), SOL_SOCKET, SO_RCVBUF, &size, &length);
@@ -95,8 +94,9 @@ transport::status socket_transport::read(std::string& to) {
   std::span<char> got{buffer.data(), read_bytes_};
   const status outcome = receive(got, 0);
   to.append(buffer.data(), got.size());
-  unchecked_input_ += got.size();
-  if (unchecked_input_ >= max_read_bytes && quota_ && !is_receive_buffer_fixed_)
+  const std::uint64_t before = std::exchange(received_bytes_, received_bytes_ + got.size());
+  if (received_bytes_ / max_read_bytes != before / max_read_bytes && quota_ &&
+      !is_receive_buffer_fixed_)
     check_receive_buffer();
   return outcome;
 }

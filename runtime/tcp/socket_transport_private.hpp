@@ -57,6 +57,7 @@ class socket_transport final : public transport {
   std::uint64_t unacknowledged_bytes() const noexcept;
   /// All that the kernel has taken, whether acknowledged or not.
   std::uint64_t written_bytes() const noexcept { return written_bytes_; }
+  std::uint64_t received_bytes() const noexcept { return received_bytes_; }
 
  private:
   /// Shortens `into` to what has arrived.
@@ -70,8 +71,7 @@ class socket_transport final : public transport {
   std::optional<detail::io_source> source_;
   std::shared_ptr<detail::byte_quota> quota_;
   std::size_t taken_quota_ = 0;
-  std::size_t unchecked_input_ = 0;  ///< since the last `check_receive_buffer`
-  std::uint64_t written_bytes_ = 0;
+  std::uint64_t written_bytes_ = 0, received_bytes_ = 0;
   int error_ = 0;
   bool is_tcp_ = true, is_receive_buffer_fixed_ = false;
 };

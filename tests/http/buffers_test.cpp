@@ -146,8 +146,13 @@ TEST_CASE_FIXTURE(limited_site, "unread responses cannot hide in the kernel's bu
   REQUIRE(budget->held_bytes() > large_bytes / 2);
   allow(budget->held_bytes() * 5 / 2);
   while (stalled.size() < 5) stalled.push_back(get(path));
-  CHECK(has_reset(3));
-  CHECK(stalled.back().received("end\""));
+  CHECK(stalled.back().text().starts_with("HTTP/1.1 503"));
+  CHECK(has_reset(0));  // those before it may be reading
+  CHECK(tools::eventually([&] {
+    time.advance(1s);
+    return get(path).text().starts_with("HTTP/1.1 200");
+  }));
+  CHECK(has_reset(1));
 }
 
 TEST_CASE_FIXTURE(limited_site, "a stream counts only the records that are not written yet") {

@@ -72,8 +72,8 @@ TEST_CASE("a header beyond its limit is refused: one line, many lines, or no end
   std::string many;
   for (int i = 0; i < 2'000; ++i) many += "X: y\r\n";
   CHECK(refused(said_to(*s, get + many + "\r\n"), 431, "8192"));
-  CHECK(refused(said_to(*s, "GET /" + std::string(9'000, 'x')), 431, "8192"));
-  CHECK(refused(said_to(*s, std::string(200'000, 'x')), 431, "8192"));
+  CHECK(refused(said_to(*s, "GET /" + std::string(9'000, 'x')), 414, "8192"));
+  CHECK(refused(said_to(*s, std::string(200'000, 'x')), 414, "8192"));
   CHECK(still_serves(*s));
 }
 

@@ -118,6 +118,12 @@ class ordinary_parser {
       return 0;
     }
     const std::size_t used = parser_.put(boost::asio::buffer(bytes.data(), bytes.size()), failed);
+    if (!head_) {  // Beast limits only each call
+      const bool needs_more = failed == bhttp::error::need_more;
+      const std::size_t least = head_bytes_ + (needs_more ? bytes.size() + 1 : used);
+      if (least > header_limit && (needs_more || !failed)) failed = bhttp::error::header_limit;
+      head_bytes_ += used;
+    }
     if (!head_ && parser_.is_header_done()) head_ = parser_.get();  // without the trailers
     return used;
   }
@@ -131,7 +137,6 @@ class ordinary_parser {
     got.hosts = head.count(bhttp::field::host);
     got.body = parser_.get().body();
     got.is_1_1 = head.version() == 11;
-    got.keeps_alive = head.keep_alive();
     for (const auto& field : head) {
       std::string name{field.name_string()};
       for (char& c : name) c = static_cast<char>(std::tolower(c));
@@ -140,12 +145,20 @@ class ordinary_parser {
       value += std::string{field.value()};
       if (name == "transfer-encoding") got.last_coding = std::string{field.value()};
     }
+    const auto has_option = [&head](const char* option) {
+      const auto [first, last] = head.equal_range(bhttp::field::connection);
+      return std::any_of(first, last, [option](const auto& line) {
+        return bhttp::token_list{line.value()}.exists(option);
+      });
+    };
+    got.keeps_alive = !has_option("close") && (got.is_1_1 || has_option("keep-alive"));
     return got;
   }
 
  private:
   bhttp::request_parser<bhttp::string_body> parser_;
   std::optional<bhttp::request<bhttp::string_body>> head_;
+  std::size_t head_bytes_ = 0;
 };
 
 reading result_of(coppice::http::request_reader& reader) {
@@ -200,6 +213,20 @@ TEST_CASE("the reader and Beast's ordinary parser agree on requests that are spl
   if (seeds::replaying()) return;
   for (const char* ending : {"done 0", "done 16", "header limit exceeded", "body limit exceeded"})
     CHECK_MESSAGE(endings[ending] > 10, ending);
+}
+
+TEST_CASE("the header limit is exact, however the head is split") {
+  for (const std::size_t size : {header_limit, header_limit + 1})
+    for (const std::size_t part : {1U, 7U, 50U, 1'000U}) {
+      std::string text = "GET / HTTP/1.1\r\n";
+      while (text.size() < size - 100) text += "Name: " + std::string(40, 'v') + "\r\n";
+      text += "Last: " + std::string(size - text.size() - 10, 'v') + "\r\n\r\n";
+      strings parts;
+      for (std::size_t at = 0; at < size; at += part) parts.push_back(text.substr(at, part));
+      coppice::http::request_reader reader{header_limit, body_limit};
+      CHECK(run_parser(reader, parts) ==
+            (size == header_limit ? "done 0" : "header limit exceeded"));
+    }
 }
 
 TEST_CASE("a field above 64 KiB exceeds the header limit, also as a trailer") {

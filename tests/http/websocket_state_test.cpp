@@ -160,7 +160,7 @@ TEST_CASE("a write times out only when the client has acknowledged nothing for t
   socket.send_message();
   socket.answer(10 * buffer_bytes);
   socket.run(3 * write_timeout, 1);
-  socket.run(write_timeout);
+  socket.run(write_timeout - tick);
   CHECK(socket.ending() == action::wait);
   socket.run(tick);
   CHECK(socket.ending() == action::time_out);

@@ -198,3 +198,16 @@ TEST_CASE("refusals keep a starting node unready, but not one that has been read
   node.is_otherwise_ready = false;
   CHECK_FALSE(node.uses(96).delays_readiness());
 }
+
+TEST_CASE("clients' buffers cost no actor its state, unless the node is full without them") {
+  const auto pressure = [](std::uint64_t others, std::uint64_t buffers) {
+    const std::uint64_t used = others + buffers;
+    return memory_rules{}
+        .decide({.own = used, .limits = {{1'600, used}}, .buffers = buffers}, {})
+        .pressure;
+  };
+  CHECK(pressure(1'150, 300) == memory_pressure::moderate);
+  CHECK(pressure(200, 1'000) == memory_pressure::moderate);
+  CHECK(pressure(1'200, 200) == memory_pressure::high);
+  CHECK(pressure(1'300, 100) == memory_pressure::critical);
+}

@@ -77,6 +77,8 @@ class scripted
       ask(self(), slow_call{}, 30s).then([this](const auto&) { socket_.write("now"); });
     else if (word == "fill")
       for (int i = 0; i < 3; ++i) send(self(), filler{});
+    else if (word == "flood")
+      for (int i = 0; i < 60; ++i) socket_.write(std::string(100'000, 'x'));
     else if (word == "two lines") socket_.write(socket_.write("a\nb") ? "sent" : "refused");
     else if (word.starts_with("send ")) socket_.write(std::string(std::stoul(word.substr(5)), 'x'));
     else socket_.write(word);

@@ -3,9 +3,11 @@
 #include "virtual_service.hpp"
 
 #include <coppice/actors/postpone.hpp>
+#include <coppice/supervision/spawn_child.hpp>
 
 #include <doctest/doctest.h>
 
+#include <numeric>
 #include <string>
 
 using namespace tcp_tests;
@@ -91,6 +93,36 @@ class crowded : public coppice::actor<tcp::frame, filler, report> {
   history& seen_;
 };
 
+class slow_checker : public coppice::actor<slow_call> {
+ public:
+  coppice::task<coppice::done> on(const slow_call&) {
+    auto working = pause(1'010ms);
+    co_await working;
+    co_return coppice::done{};
+  }
+};
+
+/// A frame is the number of asks after which it is stored. Each ask also leaves a message waiting.
+class checking : public coppice::actor<tcp::frame, filler> {
+ public:
+  checking(history* seen, const tcp::accepted& a) : seen_(*seen), socket_(a.socket) {}
+  void on(const tcp::frame& f) { check(std::stoi(f.bytes)); }
+  void on(const filler&) { seen_.add("filler"); }
+  void stopping(const coppice::exit_reason&) { seen_.add(name(socket_.why_closed())); }
+
+ private:
+  void check(int steps) {
+    if (steps == 0) return seen_.add("stored");
+    socket_.write("ok");
+    send(self(), filler{});
+    ask(checker_, slow_call{}, 60s).then([this, steps](const auto&) { check(steps - 1); });
+  }
+
+  history& seen_;
+  tcp::socket socket_;
+  const coppice::ref<slow_call> checker_ = coppice::spawn_child<slow_checker>(*this, {}).value();
+};
+
 }  // namespace
 
 TEST_CASE("no event of a socket is delivered after its close") {
@@ -118,6 +150,20 @@ TEST_CASE("after a reset, a connection finishes its handler and its frames, but 
     s.run.advance(21s);
     CHECK(s.closes.text() == (input.empty() ? "lost broken" : "lost a b broken"));
     CHECK(s.metric("late_writes_total") == 1);
+  }
+}
+
+TEST_CASE("after a reset, a frame's asks get 5 s without the mailbox, and the rest is counted") {
+  for (const int steps : {1, 4, 9}) {
+    service_of<checking> s{{.delimiter = "\n"}};
+    tcp_peer peer = s.connect();
+    peer.write(std::to_string(steps));
+    peer.reset();
+    s.run.advance(steps < 5 ? steps * 1s + 100ms : 5'100ms);
+    CHECK(s.closes.text() == (steps < 5 ? "stored broken" : "broken"));
+    // Each step's filler, and the last `then`.
+    const auto lost = s.run.system().dead_letters();
+    CHECK(std::reduce(lost.begin(), lost.end()) == (steps < 5 ? steps : 6));
   }
 }
 

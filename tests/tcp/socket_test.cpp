@@ -226,12 +226,16 @@ TEST_CASE("a peer that does not read is first paused, and closed at a limit") {
   s.say(pausing, strings(8, "send 1000000"));
   s.say(stuck, strings(8, "send 1000000"));
   s.say(flooded, {"send 5000000"});
+  CHECK(s.closes.text().empty());  // one write may have any size
+  tcp_peer behind = s.connect();
+  behind.set_reading(false);
+  s.say(behind, {"flood"});
   CHECK(s.closes.text() == "slow_peer");
   s.run.advance(4min);
   pausing.set_reading(true);
   s.run.advance(2min);
   CHECK(pausing.read().size() == 8);
-  CHECK(s.closes.text() == "slow_peer slow_peer");
+  CHECK(s.closed("slow_peer") == 3);
 }
 
 TEST_CASE("bytes that complete no frame do not keep a connection open") {

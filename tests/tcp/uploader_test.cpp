@@ -138,6 +138,6 @@ TEST_CASE_FIXTURE(uploading_service,
   tcp_peer hung = greet(server);
   hung.set_reading(false);
   send_reports(1, 3 * mib);
-  run.advance(1s);
+  run.advance(4s);
   CHECK(server.accept());
 }

@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: BSD-3-Clause
+"""Clients cannot take a node's memory or its last descriptors.
+
+Usage: limits.py BUILD_DIRECTORY [SCENARIO]
+"""
+import contextlib
+import functools
+import resource
+import socket
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+from clients import MIB, PROGRAM, UPGRADE, Service, at_once, receives, status_of
+from cluster import eventually, request, require, run_scenarios
+
+
+def stall_downloads(node: Service) -> None:
+    for link in [node.get("/file?size=2000000") for _ in range(300)]:
+        status_of(link)
+
+
+def stall_replies(node: Service) -> None:
+    for link in [node.connect(node.lines, "last 1000000 3\n") for _ in range(300)]:
+        receives(link, 1)
+
+
+def stall_subscribers(node: Service) -> None:
+    for link in [node.get(*opening) for opening in [("/events/a",), ("/socket/a", UPGRADE)] * 100]:
+        status_of(link)
+    node.post("/publish/a", count=200, size=20_000)
+
+
+def stall_uploads(node: Service) -> None:
+    head = "POST /records HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1000000\r\n\r\n"
+    for _ in range(300):
+        with contextlib.suppress(OSError):
+            node.connect(node.web, head + " " * 900_000)
+
+
+def stalled(program: Path, stall: Callable[[Service], None]) -> None:
+    """The peers ask for several times the node's memory."""
+    with Service(program, memory=128 * MIB) as node:
+        stall(node)
+        eventually(lambda: require(request(node.web, "GET", "/file?size=2000000")[0] == 200,
+                                   "a healthy client is refused"))
+        peak = node.peak_bytes()
+        print(f"a peak of {peak // MIB} of 128 MiB")
+        require(peak < node.memory, "the node has exceeded its limit")
+
+
+def crowded_downloads(program: Path) -> None:
+    """More healthy downloads than fit: each is refused or completed, but none is reset."""
+    def fetch(link: socket.socket) -> str:
+        status = status_of(link)
+        if status != 200:
+            return str(status)
+        return "complete" if receives(link, 2_000_000, rate=1_000_000) else "reset"
+    with Service(program, memory=256 * MIB) as node:
+        node.fill(0.72)
+        outcomes = at_once(fetch, [node.get("/file?size=2000000") for _ in range(40)])
+        require("complete" in outcomes and set(outcomes) <= {"complete", "503"}, f"{outcomes}")
+
+
+def receive_queues(program: Path) -> None:
+    """Linux enlarges the buffers during an upload, and the clients fill them afterwards."""
+    line = b"skip " + b"x" * 65_530 + b"\n"
+    with Service(program, "--buffered", str(5 * MIB)) as node:
+        links = [node.connect(node.lines, "") for _ in range(20)]
+        for link in links:
+            link.sendall(line * 512 + b"rest\n")
+            link.settimeout(0.2)
+            with contextlib.suppress(TimeoutError):
+                while True:
+                    link.sendall(line)
+        rows = [row.split() for row in Path("/proc/net/tcp").read_text().splitlines()]
+        queued = sum(int(row[4].split(":")[1], 16) for row in rows
+                     if row[1].endswith(f":{node.lines:04X}"))
+        print(f"the kernel holds {queued // MIB} MiB")
+        require(0 < queued < 13 * MIB, "that exceeds max_buffered_bytes and 400 KiB for each client")
+        require(node.metric("tcp_connections") == len(links), "a connection was closed")
+
+
+def descriptors(program: Path, files: str, served: int) -> None:
+    with Service(program, files=files) as node:
+        statuses = [status_of(node.get("/file?size=1")) for _ in range(1100)]
+        require(statuses[:served] == [200] * served and set(statuses) <= {200, 503},
+                f"{statuses.count(200)} clients were served, and {statuses.count(0)} got nothing")
+        require(request(node.admin, "GET", "/health/live")[0] == 200, "the node seems dead")
+        eventually(lambda: require(status_of(node.get("/file?size=1")) == 200,
+                                   "no idle connection is replaced"))
+
+
+def main(build: str, scenario: str | None = None) -> int:
+    hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    if hard < 4096:
+        print("SKIPPED: this needs `ulimit -Hn` of 4096")
+        return 77
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+    program = Path(build, PROGRAM)
+    stalls = (stall_downloads, stall_replies, stall_subscribers, stall_uploads)
+    return run_scenarios({
+        **{stall.__name__: functools.partial(stalled, program, stall) for stall in stalls},
+        "crowded_downloads": lambda: crowded_downloads(program),
+        "receive_queues": lambda: receive_queues(program),
+        "soft_limit": lambda: descriptors(program, "1024:4096", 1000),
+        "hard_limit": lambda: descriptors(program, "1024:1024", 900),
+    }, scenario)
+
+
+if __name__ == "__main__":
+    sys.exit(main(*sys.argv[1:]))
