@@ -67,7 +67,7 @@ batch(cluster cluster configuration liveness_suspended members silent supervisor
       crowds channel_threads)
 
 batch(http api api_modes metrics public_address target websocket_state)
-batch(http client door hostile server stream tls trouble fetch overload protocol origins buffers)
+batch(http client door hostile server stream tls trouble fetch overload protocol origins buffers lifecycle)
 
 batch(engines broker broker_outages broker_words health https release shard_catalog)
 batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_pager etcd_scan
@@ -124,4 +124,4 @@ batch(simulation placement placement_chaos)
 batch(simulation follow remote_room collector zone)
 
 batch(trace context export stored turn wire actor_tools delegation)
-batch(tcp socket find_frame output lost_connection random_peers uploader)
+batch(tcp socket find_frame output lost_connection random_peers uploader progress)

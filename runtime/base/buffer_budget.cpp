@@ -38,8 +38,9 @@ void buffer_budget::set_limits(std::uint64_t limit, std::uint64_t used) {
     return std::clamp(target - std::min(target, others), limit / 16,
                       std::max(limit / 16, limit / 100 * own_percent));
   };
-  allowed_ = room(85, 45);
-  maximum_ = room(90, 55);
+  allowed_ = room(85, 40);
+  exhausted_from_ = room(85, 100);
+  maximum_ = room(90, 50);
   receive_buffers_->limit(limit == 0 ? byte_quota::unlimited : limit / 8);
 }
 
@@ -71,7 +72,21 @@ bool buffer_budget::make_room(std::size_t bytes) {
   if (bytes > maximum_) measure_again(bytes);  // the last reading may have included them
   if (bytes <= maximum_) release_for(bytes);
   // One large buffer may exceed the allowance, but many must leave room for those that grow.
-  return held_ + bytes <= (held_ > allowed_ / 2 ? allowed_ : maximum_);
+  return held_ + bytes <= (held_ > allowed_ / 2 + largest_bytes() ? allowed_ : maximum_);
+}
+
+std::size_t buffer_budget::largest_bytes() {
+  const std::lock_guard lock{mutex_};
+  std::size_t units = 0;
+  for (const pace of : {pace::moving, pace::unmeasured, pace::unknown}) {
+    const auto behind = holders_.lower_bound({of, byte_quota::unlimited, 0});
+    if (behind != holders_.begin()) units = std::max(units, std::get<1>(std::prev(behind)->first));
+  }
+  return units * unit_bytes;
+}
+
+bool buffer_budget::has_filled_node() {
+  return held_by(pace::moving) + held_by(pace::unmeasured) > exhausted_from_ + largest_bytes();
 }
 
 void buffer_budget::add(const rank& at, std::weak_ptr<buffer_holder> holder) {

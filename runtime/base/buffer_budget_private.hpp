@@ -35,7 +35,7 @@ class buffer_holder {
 /// Bounds the sum of a node's buffers by its memory limit. They can grow faster than the node
 /// measures its memory, so their holders report each change. Thread-safe.
 ///
-/// Above the *allowance*, stalled holders are released, and listeners take no further work. Only
+/// Above the *allowance*, stalled holders are released, and large responses are refused. Only
 /// above the *maximum* are the other holders released.
 class buffer_budget {
  public:
@@ -90,10 +90,10 @@ class buffer_budget {
   }
   /// Like `enforce`, before a buffer that can still be refused. False: it does not fit.
   bool make_room(std::size_t bytes);
-  /// Whether holders that make progress have used up the allowance.
-  bool is_exhausted() const noexcept {
-    return held_ > allowed_ && held_by(pace::moving) + held_by(pace::unmeasured) > allowed_;
-  }
+  /// Whether holders that make progress have filled the node, so that it must take no further work.
+  /// One large holder alone does not cause that.
+  bool is_exhausted() { return held_ > exhausted_from_ && has_filled_node(); }
+  bool has_limit() const noexcept { return limit_ != 0; }
   std::size_t held_bytes() const noexcept { return held_; }
   std::size_t allowed_bytes() const noexcept { return allowed_; }
   /// For the growth of the kernel's receive buffers, which cannot be released.
@@ -106,6 +106,8 @@ class buffer_budget {
   using holder_map = std::map<rank, std::weak_ptr<buffer_holder>>;
 
   std::size_t held_by(pace of) const noexcept { return by_pace_[static_cast<std::size_t>(of)]; }
+  std::size_t largest_bytes();
+  bool has_filled_node();
   void add(const rank& at, std::weak_ptr<buffer_holder> holder);
   std::weak_ptr<buffer_holder> remove(holder_map::iterator holder);
   holder_map::iterator next_to_release(std::size_t further_bytes);
@@ -115,7 +117,7 @@ class buffer_budget {
   void release_for(std::size_t further_bytes);
 
   std::atomic<std::size_t> held_{0}, allowed_{byte_quota::unlimited};
-  std::atomic<std::size_t> maximum_{byte_quota::unlimited};
+  std::atomic<std::size_t> maximum_{byte_quota::unlimited}, exhausted_from_{byte_quota::unlimited};
   std::array<std::atomic<std::size_t>, 4> by_pace_{};
   const std::shared_ptr<byte_quota> receive_buffers_ =
       std::make_shared<byte_quota>(byte_quota::unlimited);

@@ -84,7 +84,9 @@ void connection::advance() {
   if (phase_ == phase::closed) return;
   if (steps == max_steps) wake();
   count_buffers();
-  set_partly_read(phase_ == phase::reading && !is_surplus_);
+  // A head arrives at once, so a stop waits for its rest only as for the next request.
+  if (phase_ == phase::reading) home_.note_activity(request_began_);
+  set_partly_read(phase_ == phase::reading && reader_.has_head());
   socket_->wait(*this, wants_input());
   alarm_.set(next_tick());
 }

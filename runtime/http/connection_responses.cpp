@@ -98,6 +98,9 @@ void connection::respond(response&& answer, bool keep) {
     answer = adapted(
         refusal(500, "the handler returned the invalid status " + std::to_string(answer.status)));
   }
+  // The budget counts the whole allocation, although the unused part takes no memory.
+  if (answer.body.capacity() > 2 * answer.body.size() + detail::spare_output_bytes)
+    answer.body.shrink_to_fit();
   if (!fits_memory(answer)) {
     answer = refusal(503, "the node has too little memory for this response", "try again later");
     answer.headers.emplace_back("Retry-After", "1");
@@ -221,10 +224,13 @@ bool connection::continue_stream() {
   if (socket_->state() != client_socket::input_state::open || stream_input_ > max_stream_input)
     close();
   if (phase_ == phase::closed || !socket_->is_sent()) return false;
+  // The reset that marks its end would discard what the kernel still holds.
+  const bool ends_with_reset = is_last_write_ && is_stream_cut_ && !chunked_;
+  if (ends_with_reset && !socket_->plain().is_delivered()) return false;
   if (std::exchange(writing_, false)) last_written_ = clock::now();
   if (is_last_write_) {
     records_->detach();
-    if (is_stream_cut_ && !chunked_) close();
+    if (ends_with_reset) close();
     else on_written();
     return true;
   }

@@ -221,7 +221,11 @@ door::door(const door_options& options, ref<request> to)
   log(*this, "listens", {{"address", server_->address()}});
 }
 
-door::~door() = default;
+door::~door() {
+  server_.reset();
+  // `stopping` has served these requests, so their notifications are no dead letters.
+  cell_->discard_messages(detail::event_node<door_bell>::type_record);
+}
 
 door_state door::on(const look_at_door&) {
   return {server_->address(), server_->counts(), in_hand_,

@@ -118,8 +118,8 @@ struct server::implementation {
   /// idle connections.
   std::atomic<bool> refuses_requests{false};
   std::atomic<int> at_work{0};  ///< connections with a request that is answered later
-  std::atomic<int> partly_read{0};  ///< connections with an incomplete request
-  /// Roughly, of the last new connection or response.
+  std::atomic<int> partly_read{0};  ///< connections with an incomplete body
+  /// Roughly, of the last new connection, request or response.
   std::atomic<std::chrono::steady_clock::time_point> last_activity{};
   /// Until then, a stopping server may get connections whose handshakes had begun.
   std::atomic<std::chrono::steady_clock::time_point> handshakes_until{

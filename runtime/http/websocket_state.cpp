@@ -11,7 +11,7 @@ websocket_state::action websocket_state::on_output(output lines, time_point now)
   // A topic can end the stream while a message is in flight, whose answer then still follows.
   const bool is_done = input_ == input::awaiting_answer
                            ? lines.is_released && lines.is_at_end
-                           : phase_ == phase::finishing || lines.is_at_end;
+                           : (phase_ == phase::finishing && !is_stopping_) || lines.is_at_end;
   if (!is_done && !lines.has_line) return action::wait;
   begin_write(now);
   if (!is_done) return action::write;

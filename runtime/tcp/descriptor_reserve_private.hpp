@@ -12,6 +12,13 @@ namespace coppice::tcp {
 /// How many of `limit` descriptors are reserved.
 inline rlim_t descriptor_reserve(rlim_t limit) { return std::min<rlim_t>(limit / 4, 2'048); }
 
+/// How many closed sockets may keep their descriptors for a slow peer.
+inline rlim_t max_placeless_sockets() {
+  rlimit limit{};
+  ::getrlimit(RLIMIT_NOFILE, &limit);
+  return descriptor_reserve(limit.rlim_max) / 4;
+}
+
 /// A TCP listener leaves the whole reserve. HTTP listeners and `connect` leave a quarter of it,
 /// because programs rely on them for nearly all of a low limit.
 enum class reserve : std::uint8_t { whole, quarter };

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/notify_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
+#include <coppice/runtime/tcp/descriptor_reserve_private.hpp>
 #include <coppice/runtime/tcp/frame_search_private.hpp>
 #include <coppice/runtime/tcp/socket_owner_private.hpp>
 
@@ -14,11 +15,12 @@ namespace coppice::tcp {
 using action = socket_state::action;
 
 socket_core::socket_core(std::uint64_t number, std::shared_ptr<socket_profile> profile,
-                         std::unique_ptr<transport> link, tick handshake_deadline,
-                         handshake_handler then)
+                         std::atomic<std::size_t>& placeless, std::unique_ptr<transport> link,
+                         tick handshake_deadline, handshake_handler then)
     : number_(number),
       peer_address_(link->peer_address()),
       profile_(std::move(profile)),
+      placeless_(placeless),
       state_(profile_->rules, link->is_established() ? socket_state::never : handshake_deadline),
       transport_(std::move(link)),
       next_recheck_(profile_->checks_clients ? 0 : socket_state::never),
@@ -92,7 +94,7 @@ void socket_core::execute(action what, std::string& payload, tick now) {
       break;
     case action::stop_actor: stop_actor(); break;
     case action::finish_output: transport_->finish(); break;
-    case action::give_up_place: give_up_place(); break;
+    case action::give_up_place: flush_without_place(now); break;
     case action::close_transport: close_transport(); break;
     case action::retire: retire(); break;
   }
@@ -166,14 +168,21 @@ void socket_core::stop_actor() {
   const bool is_sudden = reason == close_reason::broken || reason == close_reason::slow_peer ||
                          reason == close_reason::buffer_limit;
   constexpr tick shortest_grace_ms = 5'000;
-  const tick grace_ms = is_sudden ? std::max(profile_->rules.flush_ms, shortest_grace_ms) : 0;
-  detail::incarnation_ref{*actor_}.post([actor = actor_, text, grace_ms] {
-    const bool settles = grace_ms > 0 && actor->waits() > 0;
-    // A peer's reset must not get a waiting handler killed, which would skip `stopping`.
-    const tick settle_ms = settles ? std::max(grace_ms, socket_state::settle_ms) : 0;
-    actor->stop_after_asks(exit_reason::shutdown(text), actor->now() + grace_ms,
-                           actor->deadline_in(settle_ms + actor->shutdown_ms()));
-  });
+  const tick grace_ms =
+      is_sudden ? std::clamp(profile_->rules.flush_ms, shortest_grace_ms, socket_state::settle_ms)
+                : 0;
+  detail::incarnation_ref{*actor_}.post(
+      [self = shared_from_this(), actor = actor_, text, grace_ms] {
+        // A chain of asks that keeps writing probably fetches messages for the peer, and loses
+        // them.
+        constexpr std::size_t late_writes_per_ask = 10;
+        self->owner_data_.late_writes_left = late_writes_per_ask * actor->waits();
+        const bool settles = grace_ms > 0 && actor->waits() > 0;
+        // A peer's reset must not get a waiting handler killed, which would skip `stopping`.
+        const tick settle_ms = settles ? socket_state::settle_ms : 0;
+        actor->stop_after_asks(exit_reason::shutdown(text), actor->now() + grace_ms,
+                               actor->deadline_in(settle_ms + actor->shutdown_ms()));
+      });
 }
 
 void socket_core::check_actor() {
@@ -195,8 +204,22 @@ void socket_core::give_up_place() {
   drain_hold_.reset();
 }
 
+/// Such sockets still have descriptors, which new connections need more.
+void socket_core::flush_without_place(tick now) {
+  give_up_place();
+  if (++placeless_ <= max_placeless_sockets()) return;
+  state_.hurry_flush(now);
+  if (!detail::buffer_budget::of(profile_->home())->has_limit()) leave_output_to_kernel();
+}
+
+void socket_core::leave_output_to_kernel() {
+  if (transport_) transport_->innermost().widen_send_buffer();
+  awaits_output_ = false;
+}
+
 void socket_core::retire() {
   actor_ = nullptr;
+  if (!has_place_) --placeless_;
   give_up_place();
   profile_.reset();
   next_tick_.set(0);
@@ -228,12 +251,20 @@ bool socket_core::write(std::string_view payload) {
     if (!is_gathering_ || !state_.may_gather()) advance(now);
   }
   if (!state_.can_write()) {
-    if (profile_) profile_->count_late_write();
+    count_late_write(std::move(lock));
     return false;
   }
   lock.unlock();
   memory_.enforce();
   return true;
+}
+
+void socket_core::count_late_write(std::unique_lock<std::mutex> lock) {
+  if (profile_) profile_->count_late_write();
+  detail::cell* const actor = actor_;
+  lock.unlock();
+  if (!actor || detail::this_worker.running != actor || owner_data_.late_writes_left == 0) return;
+  if (--owner_data_.late_writes_left == 0) actor->stop(exit_reason::shutdown(), 0);
 }
 
 void socket_core::await_room(reply_slot<done> slot) {
@@ -253,6 +284,7 @@ void socket_core::on_ready(direction of) {
 
 socket_core::usage socket_core::on_tick() {
   constexpr tick recheck_ms = 1'000;
+  constexpr tick slowest_step_ms = 60'000;  // between the acknowledgements of a slow reader
   usage used;
   update([&](tick now) {
     state_.on_tick(state_.is_lingering() && transport_->is_delivered(), now);
@@ -266,7 +298,8 @@ socket_core::usage socket_core::on_tick() {
     if (buffering_since_ <= now && !profile_->is_outgoing())
       used = {profile_, state_.buffered(),
               std::min(state_.unsent().size(), profile_->rules.spare_bytes), buffering_since_,
-              state_.pace(now) == detail::pace::stalled};
+              profile_->has_low_buffer_limit() ? state_.pace(now) == detail::pace::stalled
+                                               : state_.has_stalled_for(slowest_step_ms)};
   });
   memory_.enforce();
   return used;
@@ -322,9 +355,8 @@ void socket_core::close(close_reason why, std::string_view details) {
 
 void socket_core::close_at_stop() {
   update([&](tick now) {
-    state_.close_at_stop(now);
-    if (transport_) transport_->innermost().widen_send_buffer();
-    awaits_output_ = false;
+    state_.hurry_flush(now);
+    leave_output_to_kernel();
   });
 }
 

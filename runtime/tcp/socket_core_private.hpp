@@ -44,10 +44,13 @@ class socket_core final : public transport::waiter,
     detail::node* frame_in_flight = nullptr;  ///< set by its sender, while there is none
     detail::notice* half_closed_in_flight = nullptr;
     frame_finder finder{};
+    std::size_t late_writes_left = 0;  ///< until its continuations get no more time
   };
 
+  /// `placeless` counts the system's sockets that flush without a place. It outlives `retire`.
   socket_core(std::uint64_t number, std::shared_ptr<socket_profile> profile,
-              std::unique_ptr<transport> link, tick handshake_deadline, handshake_handler then);
+              std::atomic<std::size_t>& placeless, std::unique_ptr<transport> link,
+              tick handshake_deadline, handshake_handler then);
 
   // See `socket`.
   bool write(std::string_view payload);
@@ -99,6 +102,9 @@ class socket_core final : public transport::waiter,
   void stop_actor();
   void check_actor();
   void give_up_place();
+  void flush_without_place(tick now);
+  void leave_output_to_kernel();
+  void count_late_write(std::unique_lock<std::mutex> lock);
   void close_transport();
   void retire();
 
@@ -109,6 +115,7 @@ class socket_core final : public transport::waiter,
   std::atomic<bool> has_retired_{false};
   std::mutex mutex_;
   std::shared_ptr<socket_profile> profile_;
+  std::atomic<std::size_t>& placeless_;
   socket_state state_;
   std::unique_ptr<transport> transport_;
   detail::cell* actor_ = nullptr;

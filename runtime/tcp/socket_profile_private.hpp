@@ -39,6 +39,8 @@ class socket_profile {
   detail::core& home() const noexcept { return actor_->home(); }
   tick now() const noexcept { return home().clock.now(); }
   bool is_outgoing() const noexcept { return rules.is_outgoing; }
+  /// The program has lowered `max_buffered_bytes`.
+  bool has_low_buffer_limit() const { return max_buffered_bytes < default_buffered_bytes; }
   /// Adds TLS, if the options ask for it. `host` is the server of an outgoing connection.
   std::unique_ptr<transport> secure(std::unique_ptr<transport> plain,
                                     const std::string& host) const;
@@ -59,6 +61,8 @@ class socket_profile {
   const std::shared_ptr<detail::byte_quota> receive_buffers;
 
  private:
+  static inline const std::size_t default_buffered_bytes = listener_options{}.max_buffered_bytes;
+
   bool may_warn(std::atomic<tick>& next) const noexcept;
 
   const detail::cell_ptr actor_;

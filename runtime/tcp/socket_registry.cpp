@@ -132,8 +132,9 @@ void socket_registry::start(core& home) {
 tcp::socket_ptr socket_registry::open(std::shared_ptr<tcp::socket_profile> profile,
                                       std::unique_ptr<tcp::transport> link, tick handshake_deadline,
                                       tcp::socket_core::handshake_handler then) {
-  auto socket = std::make_shared<tcp::socket_core>(
-      ++last_number_, std::move(profile), std::move(link), handshake_deadline, std::move(then));
+  auto socket =
+      std::make_shared<tcp::socket_core>(++last_number_, std::move(profile), placeless_,
+                                         std::move(link), handshake_deadline, std::move(then));
   {
     const std::lock_guard lock{mutex_};
     if (sockets_.size() == 0) notify(*service_, socket_tick{});

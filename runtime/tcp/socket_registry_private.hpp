@@ -52,6 +52,7 @@ class socket_registry {
   std::unique_ptr<tcp::network> network_;
   drain_board::registration following_;
   std::atomic<std::uint64_t> last_number_{0};
+  std::atomic<std::size_t> placeless_{0};  ///< see `socket_core`
   std::mutex mutex_;  ///< for adding to `sockets_`, and for removing from it
   tcp::socket_table sockets_;
 };

@@ -50,7 +50,7 @@ void socket_state::enforce_limits(tick now) {
   // One write's size says nothing about the peer.
   if (unsent_.size() > rules_.max_unsent_bytes + rules_.spare_bytes + largest_write_)
     abort(close_reason::slow_peer, "the peer has fallen behind by more than `max_unsent_bytes`");
-  if (now >= flush_deadline_ && is_system_stopping_ && !has_output()) abort(reason_);
+  if (now >= flush_deadline_ && is_in_hurry_ && !has_output()) abort(reason_);
   if (now >= handshake_deadline_)
     abort(close_reason::handshake_failed, "the TLS handshake or the PROXY header has timed out");
   if (now >= drain_deadline_) end(close_reason::drained);
@@ -110,7 +110,7 @@ socket_state::action socket_state::next_output() {
 
 tick socket_state::deadline() const noexcept {
   if (reason_ != close_reason::none) {
-    if (is_lingering()) return 0;
+    if (is_lingering() && (!has_given_up_place_ || is_delivered_)) return 0;
     return std::min(has_given_up_place_ || !can_send() ? never : flush_deadline_,
                     next_progress_check());
   }
@@ -134,8 +134,8 @@ tick socket_state::patience() const noexcept {
         has_output() && reason_ == close_reason::none && actor_ != actor_phase::unborn;
     return waits && idle_ms_ > 0 ? idle_ms_ : never;
   }
-  const bool is_spare = has_output() && rules_.spare_bytes > 0 &&
-                        unsent_.size() <= rules_.spare_bytes && !is_system_stopping_;
+  const bool is_spare = (has_output() || !is_delivered_) && rules_.spare_bytes > 0 &&
+                        unsent_.size() <= rules_.spare_bytes && !is_in_hurry_;
   return std::max(rules_.flush_ms, is_spare ? milliseconds{detail::spare_output_time}.count() : 0);
 }
 
@@ -207,6 +207,7 @@ void socket_state::on_write_failed(const std::string& failure) {
 
 void socket_state::on_tick(bool is_delivered, tick now) noexcept {
   is_check_due_ = true;
+  is_delivered_ = is_delivered;
   if (is_lingering() && is_delivered && now >= last_input_ + quiet_ms) output_ = phase::closed;
 }
 
@@ -290,8 +291,8 @@ void socket_state::close(close_reason why, tick now, std::string_view details) {
   progress_.start(as_time(now));
 }
 
-void socket_state::close_at_stop(tick now) {
-  is_system_stopping_ = true;
+void socket_state::hurry_flush(tick now) {
+  is_in_hurry_ = true;
   close(close_reason::closed, now);
 }
 

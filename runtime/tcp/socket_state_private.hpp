@@ -95,6 +95,9 @@ class socket_state {
   /// `bytes`: all since the connection began.
   void on_acknowledged(std::uint64_t bytes, tick now) noexcept;
   detail::pace pace(tick now) const noexcept;
+  bool has_stalled_for(tick ms) const noexcept {
+    return has_output() && progress_.has_stalled_for(std::chrono::milliseconds{ms});
+  }
 
   // The actor.
   void on_attached(bool takes_half_closed, tick now) noexcept;
@@ -123,8 +126,8 @@ class socket_state {
   void end(close_reason why, std::string_view details = {});
   /// Also ends the output, after what has been written.
   void close(close_reason why, tick now, std::string_view details = {});
-  /// The system stops, so the flush waits for no stalled peer, and leaves the rest to the kernel.
-  void close_at_stop(tick now);
+  /// Like `close`, but the flush has no spare time, and leaves its last part to the kernel.
+  void hurry_flush(tick now);
   /// Also discards the output.
   void abort(close_reason why, std::string_view details = {});
 
@@ -173,7 +176,8 @@ class socket_state {
   bool has_input_ended_ = false, is_output_broken_ = false, is_output_pending_ = false;
   bool has_lost_output_ = false, is_frame_in_flight_ = false, has_had_frame_ = false;
   bool is_frame_postponed_ = false, is_searching_ = false, is_half_closing_ = false;
-  bool takes_half_closed_ = false, is_check_due_ = true, is_system_stopping_ = false;
+  bool takes_half_closed_ = false, is_check_due_ = true, is_in_hurry_ = false;
+  bool is_delivered_ = false;  ///< at the last tick while it was lingering
   // The actions that were returned.
   bool told_half_closed_ = false, told_draining_ = false, is_reported_ = false;
   bool is_transport_closed_ = false, is_output_finished_ = false, has_advanced_frame_ = false;

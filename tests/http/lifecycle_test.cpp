@@ -219,11 +219,14 @@ TEST_CASE_FIXTURE(closing_site, "a stop leaves a stream visibly incomplete, unle
   tools::peer exporting = streaming(lines), listening = streaming(events);
   tools::peer without_chunks = streaming(old, "GET /held HTTP/1.0\r\n\r\n");
   lines->push("last");
+  old->push(std::string(900'000, 'x') + "last");
   begin_stop();
   CHECK(exporting.ended());
   CHECK(exporting.text().ends_with("last\n\r\n"));
   CHECK(listening.ended());
   CHECK(listening.text().ends_with("0\r\n\r\n"));
+  CHECK(without_chunks.received("last\n"));
+  time.advance(2s);
   CHECK(without_chunks.ended());
   CHECK(without_chunks.was_reset());
 }

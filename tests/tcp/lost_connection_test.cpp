@@ -167,6 +167,16 @@ TEST_CASE("after a reset, a frame's asks get 5 s without the mailbox, and the re
   }
 }
 
+TEST_CASE("after a reset, a chain of asks that keeps writing is stopped early") {
+  service_of<checking> s{{.delimiter = "\n", .flush_timeout = 1h}};
+  tcp_peer peer = s.connect();
+  peer.write("50");
+  peer.reset();
+  s.run.advance(11s);
+  CHECK(s.closes.text() == "broken");
+  CHECK(s.metric("late_writes_total") == 11);
+}
+
 TEST_CASE_TEMPLATE("a full mailbox drops no frame", Connection, crowded<false>, crowded<true>) {
   service_of<Connection> s{{.delimiter = "\n"},
                            {.child = {.capacity = 2, .overflow = coppice::overflow::drop_oldest}}};

@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 using namespace std::chrono_literals;
 using coppice::detail::buffer_budget;
@@ -126,7 +127,7 @@ TEST_CASE_FIXTURE(blocked_socket, "a flush lasts while the peer reads, but takes
   SUBCASE("at the system's stop") {
     patience = 5s;
     write(1);
-    state.close_at_stop(now);
+    state.hurry_flush(now);
   }
   if (state.can_write()) write(size);
   state.on_detached(now);
@@ -140,14 +141,22 @@ TEST_CASE_FIXTURE(blocked_socket, "a flush lasts while the peer reads, but takes
   CHECK(state.has_lost_output());
 }
 
+TEST_CASE_FIXTURE(blocked_socket, "a socket stays open for the output that its kernel holds") {
+  write(100'000);
+  state.on_sent(100'000, false, now);
+  state.on_detached(now);
+  pass(239s, 0);
+  CHECK(state.is_lingering());  // the peer's next heartbeat would reset a closed socket
+  pass(2s, 0);
+  CHECK_FALSE(state.is_lingering());
+}
+
 TEST_CASE_FIXTURE(filled_node, "stalled holders go first, and moving ones only at the maximum") {
   const auto stalled = hold(1, pace::stalled), large = hold(12, pace::moving);
   CHECK_FALSE(stalled->is_released);
   const auto fresh = hold(2, pace::unknown);
   CHECK(stalled->is_released);
-  CHECK_FALSE(budget->is_exhausted());
   const auto second = hold(4, pace::moving);
-  CHECK(budget->is_exhausted());
   CHECK_FALSE(fresh->is_released);
   const auto third = hold(1, pace::moving);
   CHECK(fresh->is_released);
@@ -157,9 +166,24 @@ TEST_CASE_FIXTURE(filled_node, "stalled holders go first, and moving ones only a
   CHECK(budget->held_bytes() == 7 * mebibyte);
 }
 
+TEST_CASE_FIXTURE(filled_node, "many readers exhaust a node, but neither one nor unknown peers") {
+  const auto exhausts = [this](std::size_t holders, pace of_each) {
+    std::vector<std::shared_ptr<test_holder>> all;
+    while (all.size() < holders) all.push_back(hold(16 / holders, of_each));
+    return budget->is_exhausted();
+  };
+  CHECK(exhausts(16, pace::moving));
+  CHECK_FALSE(exhausts(16, pace::unknown));
+  CHECK_FALSE(exhausts(1, pace::moving));
+  const auto download = hold(16, pace::moving);
+  CHECK(budget->make_room(mebibyte));
+}
+
 TEST_CASE_FIXTURE(filled_node, "a new buffer displaces only stalled ones") {
   CHECK(budget->make_room(18 * mebibyte));
-  const auto stalled = hold(3, pace::stalled), reading = hold(10, pace::unknown);
+  const auto stalled = hold(3, pace::stalled), reading = hold(3, pace::unknown);
+  const auto second = hold(3, pace::unknown), third = hold(3, pace::unknown),
+             fourth = hold(1, pace::unknown);
   CHECK_FALSE(budget->make_room(19 * mebibyte));
   CHECK_FALSE(stalled->is_released);
   CHECK(budget->make_room(3 * mebibyte));

@@ -62,8 +62,8 @@ def burst(path: str, headers: str = "") -> Case:
 
 def many_large_replies(node: Service) -> bool:
     """Their sum exceeds the default `max_buffered_bytes`."""
-    links = [node.connect(node.lines, "send 2000000\n", is_device=True) for _ in range(150)]
-    return all(at_once(lambda link: receives(link, 2_000_000, rate=40_000, seconds=4), links))
+    links = [node.connect(node.lines, "send 2000000\n") for _ in range(180)]
+    return all(at_once(lambda link: receives(link, 2_000_000, rate=12_000, seconds=6), links))
 
 
 def downloads_from_full_node(node: Service) -> bool:
@@ -78,6 +78,16 @@ def download_across_stop(node: Service) -> bool:
     is_accepted = status_of(link) == 200 and receives(line, 1)
     node.node.stop(signal.SIGTERM)
     return is_accepted and receives(link, 1_500_000) and receives(line, 1_499_999)
+
+
+def frames_across_stop(node: Service) -> bool:
+    link = node.get("/socket/a", UPGRADE)
+    is_open = status_of(link) == 101
+    for _ in range(100):
+        node.post("/publish/a", count=1, size=20_000)
+    time.sleep(1)  # a channel's reply does not wait for its streams
+    node.node.send(signal.SIGTERM)
+    return is_open and receives(link, 2_000_000, rate=500_000)
 
 
 def readings_before_resets(node: Service) -> bool:
@@ -102,6 +112,7 @@ CASES: dict[str, Case] = {
     "a burst of frames": burst("/socket/a", UPGRADE),
     "downloads from a full node": downloads_from_full_node,
     "downloads across a stop": download_across_stop,
+    "frames across a stop": frames_across_stop,
     "readings before resets": readings_before_resets,
 }
 

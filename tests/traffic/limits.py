@@ -91,6 +91,18 @@ def descriptors(program: Path, files: str, served: int) -> None:
                                    "no idle connection is replaced"))
 
 
+def closed_sockets(program: Path) -> None:
+    """Peers that do not read their last reply keep few descriptors, and get it later."""
+    with Service(program, files="256:256") as node:
+        links = []
+        for _ in range(3):
+            for _ in range(100):
+                links.append(node.connect(node.lines, "last 600000\n"))
+                require(receives(links[-1], 1), f"client {len(links)} was refused")
+            eventually(lambda: require(node.metric("tcp_connections") == 0, "they keep their places"))
+        require(all(receives(link, 599_999) for link in links), "a reply is incomplete")
+
+
 def main(build: str, scenario: str | None = None) -> int:
     hard = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     if hard < 4096:
@@ -103,6 +115,7 @@ def main(build: str, scenario: str | None = None) -> int:
         **{stall.__name__: functools.partial(stalled, program, stall) for stall in stalls},
         "crowded_downloads": lambda: crowded_downloads(program),
         "receive_queues": lambda: receive_queues(program),
+        "closed_sockets": lambda: closed_sockets(program),
         "soft_limit": lambda: descriptors(program, "1024:4096", 1000),
         "hard_limit": lambda: descriptors(program, "1024:1024", 900),
     }, scenario)

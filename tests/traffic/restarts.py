@@ -83,6 +83,7 @@ def restart_behind(build: Path, proxy: str) -> None:
         print(dict(outcomes))
         require(outcomes["served"] == outcomes.total() >= REQUESTS, "requests have failed")
         require("did not stop within" not in nodes.log(), "a stop has exceeded its time")
+        require("dead letter" not in nodes.log(), "a node has reported a dead letter")
 
 
 def main(folder: str, scenario: str | None = None) -> int:
