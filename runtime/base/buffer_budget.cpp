@@ -39,8 +39,9 @@ void buffer_budget::set_limits(std::uint64_t limit, std::uint64_t used) {
                       std::max(limit / 16, limit / 100 * own_percent));
   };
   allowed_ = room(85, 40);
-  exhausted_from_ = room(85, 100);
+  exhausted_from_ = room(85, 60);
   maximum_ = room(90, 50);
+  maximum_with_readers_ = room(90, 75);
   receive_buffers_->limit(limit == 0 ? byte_quota::unlimited : limit / 8);
 }
 
@@ -85,10 +86,6 @@ std::size_t buffer_budget::largest_bytes() {
   return units * unit_bytes;
 }
 
-bool buffer_budget::has_filled_node() {
-  return held_by(pace::moving) + held_by(pace::unmeasured) > exhausted_from_ + largest_bytes();
-}
-
 void buffer_budget::add(const rank& at, std::weak_ptr<buffer_holder> holder) {
   const auto& [of, units, number] = at;
   holders_.emplace(at, std::move(holder));
@@ -110,7 +107,9 @@ buffer_budget::holder_map::iterator buffer_budget::next_to_release(std::size_t f
   // Nothing tells whether these are stalled, but their sum does not get this large otherwise.
   if (held_ > allowed_ && held_by(pace::unmeasured) > allowed_ / 2)
     return std::prev(holders_.lower_bound({pace::unknown, 0, 0}));
-  return held_ > maximum_ ? std::prev(holders_.end()) : holders_.end();
+  const bool is_too_much =
+      held_ > maximum_with_readers_ || held_ - held_by(pace::moving) > maximum_;
+  return is_too_much ? std::prev(holders_.end()) : holders_.end();
 }
 
 void buffer_budget::release_for(std::size_t further_bytes) {

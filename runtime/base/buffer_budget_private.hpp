@@ -90,9 +90,11 @@ class buffer_budget {
   }
   /// Like `enforce`, before a buffer that can still be refused. False: it does not fit.
   bool make_room(std::size_t bytes);
-  /// Whether holders that make progress have filled the node, so that it must take no further work.
+  /// Whether the node must take no further work, or holders that make progress would have to go.
   /// One large holder alone does not cause that.
-  bool is_exhausted() { return held_ > exhausted_from_ && has_filled_node(); }
+  bool is_exhausted() {
+    return held_ > exhausted_from_ && held_ > exhausted_from_ + largest_bytes();
+  }
   bool has_limit() const noexcept { return limit_ != 0; }
   std::size_t held_bytes() const noexcept { return held_; }
   std::size_t allowed_bytes() const noexcept { return allowed_; }
@@ -107,7 +109,6 @@ class buffer_budget {
 
   std::size_t held_by(pace of) const noexcept { return by_pace_[static_cast<std::size_t>(of)]; }
   std::size_t largest_bytes();
-  bool has_filled_node();
   void add(const rank& at, std::weak_ptr<buffer_holder> holder);
   std::weak_ptr<buffer_holder> remove(holder_map::iterator holder);
   holder_map::iterator next_to_release(std::size_t further_bytes);
@@ -118,6 +119,7 @@ class buffer_budget {
 
   std::atomic<std::size_t> held_{0}, allowed_{byte_quota::unlimited};
   std::atomic<std::size_t> maximum_{byte_quota::unlimited}, exhausted_from_{byte_quota::unlimited};
+  std::atomic<std::size_t> maximum_with_readers_{byte_quota::unlimited};
   std::array<std::atomic<std::size_t>, 4> by_pace_{};
   const std::shared_ptr<byte_quota> receive_buffers_ =
       std::make_shared<byte_quota>(byte_quota::unlimited);

@@ -13,8 +13,8 @@ namespace coppice::detail {
 /// takes this much, and programs rely on that. Our sockets leave it in the process, where the
 /// node's memory limit can count and free it.
 inline constexpr std::size_t spare_output_bytes = std::size_t{4} << 20;
-/// How long such output waits for a peer that does not read. Linux keeps that of a closed socket
-/// for slightly less.
+/// How long a closed socket's output waits for a peer that does not read. Linux itself would keep
+/// it for slightly less.
 inline constexpr std::chrono::minutes spare_output_time{4};
 
 /// What is known about the receiver of a buffer. When memory is short, the last goes first.

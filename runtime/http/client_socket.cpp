@@ -116,7 +116,7 @@ void client_socket::finish() {
 
 std::size_t client_socket::buffered_bytes() const noexcept {
   return input_.allocated() - std::min(input_.allocated(), read_bytes) + head_.capacity() +
-         body_.capacity();
+         body_.size();
 }
 
 }  // namespace coppice::http

@@ -98,9 +98,6 @@ void connection::respond(response&& answer, bool keep) {
     answer = adapted(
         refusal(500, "the handler returned the invalid status " + std::to_string(answer.status)));
   }
-  // The budget counts the whole allocation, although the unused part takes no memory.
-  if (answer.body.capacity() > 2 * answer.body.size() + detail::spare_output_bytes)
-    answer.body.shrink_to_fit();
   if (!fits_memory(answer)) {
     answer = refusal(503, "the node has too little memory for this response", "try again later");
     answer.headers.emplace_back("Retry-After", "1");
@@ -127,7 +124,7 @@ void connection::respond(response&& answer, bool keep) {
 bool connection::fits_memory(const response& answer) const {
   constexpr std::size_t taken_by_kernel = std::size_t{128} * 1024;
   return answer.body.size() <= taken_by_kernel || !home_.budget || answer.records ||
-         reader_.head().method() != "GET" || home_.budget->make_room(answer.body.capacity());
+         reader_.head().method() != "GET" || home_.budget->make_room(answer.body.size());
 }
 
 void connection::report_response(unsigned status, clock::time_point now) const {

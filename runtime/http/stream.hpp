@@ -34,12 +34,13 @@ namespace coppice::http {
 class connection_buffers;
 struct response;
 
+/// How a stream's records are written.
 enum class stream_format : std::uint8_t {
   json_lines,    ///< one JSON text a line; empty lines keep the connection alive
   event_stream,  ///< for browsers: server-sent events, one `data:` line each
 };
 
-/// All members may be called from any thread.
+/// The records of one response. All members may be called from any thread.
 class stream {
  public:
   /// Once the response is being sent, the server's `stream_bytes` applies, unless `capacity` is

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/peer_progress_private.hpp>
 #include <coppice/runtime/http/client_socket_private.hpp>
 #include <coppice/runtime/http/request_head_private.hpp>
 

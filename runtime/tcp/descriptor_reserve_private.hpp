@@ -2,6 +2,9 @@
 // The file descriptors that client connections leave to the rest of the node.
 #pragma once
 
+#include <coppice/runtime/base/unique_fd_private.hpp>
+
+#include <sys/eventfd.h>
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -12,11 +15,13 @@ namespace coppice::tcp {
 /// How many of `limit` descriptors are reserved.
 inline rlim_t descriptor_reserve(rlim_t limit) { return std::min<rlim_t>(limit / 4, 2'048); }
 
-/// How many closed sockets may keep their descriptors for a slow peer.
-inline rlim_t max_placeless_sockets() {
+/// Whether connections will soon reach the reserve.
+inline bool are_descriptors_short() {
   rlimit limit{};
-  ::getrlimit(RLIMIT_NOFILE, &limit);
-  return descriptor_reserve(limit.rlim_max) / 4;
+  if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return false;
+  const unique_fd lowest{::eventfd(0, EFD_CLOEXEC)};
+  const rlim_t used = lowest.get() < 0 ? limit.rlim_cur : static_cast<rlim_t>(lowest.get());
+  return used >= limit.rlim_max - descriptor_reserve(limit.rlim_max) * 3 / 2;
 }
 
 /// A TCP listener leaves the whole reserve. HTTP listeners and `connect` leave a quarter of it,

@@ -29,8 +29,8 @@ struct listener_options {
   /// Closes a connection whose actor has waited this long for a frame, or whose unsent bytes have
   /// made no progress for as long. Up to 30 days; 0: never.
   std::chrono::milliseconds idle_timeout{300'000};
-  /// How long a closing socket counts as a connection, and how long it waits for a peer that has
-  /// stopped reading. The last 4 MiB wait for at least 4 minutes. Up to 24 h.
+  /// How long a closing socket counts as a connection. It waits as long for a peer that has stopped
+  /// reading, and usually at least 4 minutes. Up to 24 h.
   std::chrono::milliseconds flush_timeout{5'000};
   /// How long a drain waits before it stops the remaining connections. Up to 24 h.
   std::chrono::milliseconds drain_timeout{5'000};

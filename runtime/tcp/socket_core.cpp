@@ -3,7 +3,6 @@
 
 #include <coppice/actors/detail/notify_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
-#include <coppice/runtime/tcp/descriptor_reserve_private.hpp>
 #include <coppice/runtime/tcp/frame_search_private.hpp>
 #include <coppice/runtime/tcp/socket_owner_private.hpp>
 
@@ -94,7 +93,10 @@ void socket_core::execute(action what, std::string& payload, tick now) {
       break;
     case action::stop_actor: stop_actor(); break;
     case action::finish_output: transport_->finish(); break;
-    case action::give_up_place: flush_without_place(now); break;
+    case action::give_up_place:
+      give_up_place();
+      ++placeless_;
+      break;
     case action::close_transport: close_transport(); break;
     case action::retire: retire(); break;
   }
@@ -175,8 +177,8 @@ void socket_core::stop_actor() {
       [self = shared_from_this(), actor = actor_, text, grace_ms] {
         // A chain of asks that keeps writing probably fetches messages for the peer, and loses
         // them.
-        constexpr std::size_t late_writes_per_ask = 10;
-        self->owner_data_.late_writes_left = late_writes_per_ask * actor->waits();
+        constexpr std::size_t late_steps_per_ask = 10;
+        self->owner_data_.late_steps_left = late_steps_per_ask * actor->waits();
         const bool settles = grace_ms > 0 && actor->waits() > 0;
         // A peer's reset must not get a waiting handler killed, which would skip `stopping`.
         const tick settle_ms = settles ? socket_state::settle_ms : 0;
@@ -202,14 +204,6 @@ void socket_core::close_transport() {
 void socket_core::give_up_place() {
   if (std::exchange(has_place_, false)) profile_->count_open(-1);
   drain_hold_.reset();
-}
-
-/// Such sockets still have descriptors, which new connections need more.
-void socket_core::flush_without_place(tick now) {
-  give_up_place();
-  if (++placeless_ <= max_placeless_sockets()) return;
-  state_.hurry_flush(now);
-  if (!detail::buffer_budget::of(profile_->home())->has_limit()) leave_output_to_kernel();
 }
 
 void socket_core::leave_output_to_kernel() {
@@ -263,8 +257,12 @@ void socket_core::count_late_write(std::unique_lock<std::mutex> lock) {
   if (profile_) profile_->count_late_write();
   detail::cell* const actor = actor_;
   lock.unlock();
-  if (!actor || detail::this_worker.running != actor || owner_data_.late_writes_left == 0) return;
-  if (--owner_data_.late_writes_left == 0) actor->stop(exit_reason::shutdown(), 0);
+  if (!actor || detail::this_worker.running != actor || owner_data_.late_steps_left == 0) return;
+  if (std::exchange(owner_data_.is_in_late_step, true)) return;
+  detail::incarnation_ref{*actor}.post([self = shared_from_this(), actor] {
+    self->owner_data_.is_in_late_step = false;
+    if (--self->owner_data_.late_steps_left == 0) actor->stop(exit_reason::shutdown(), 0);
+  });
 }
 
 void socket_core::await_room(reply_slot<done> slot) {
@@ -357,6 +355,14 @@ void socket_core::close_at_stop() {
   update([&](tick now) {
     state_.hurry_flush(now);
     leave_output_to_kernel();
+  });
+}
+
+void socket_core::hurry_if_placeless() {
+  update([&](tick now) {
+    if (has_place_) return;
+    state_.hurry_flush(now);
+    if (!detail::buffer_budget::of(profile_->home())->has_limit()) leave_output_to_kernel();
   });
 }
 

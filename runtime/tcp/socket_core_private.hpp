@@ -44,7 +44,9 @@ class socket_core final : public transport::waiter,
     detail::node* frame_in_flight = nullptr;  ///< set by its sender, while there is none
     detail::notice* half_closed_in_flight = nullptr;
     frame_finder finder{};
-    std::size_t late_writes_left = 0;  ///< until its continuations get no more time
+    /// How many more continuations may write after a sudden end, before the actor is stopped.
+    std::size_t late_steps_left = 0;
+    bool is_in_late_step = false;
   };
 
   /// `placeless` counts the system's sockets that flush without a place. It outlives `retire`.
@@ -75,6 +77,8 @@ class socket_core final : public transport::waiter,
   void end(close_reason why, std::string_view details);
   void abort(close_reason why, std::string_view details);
   void close_at_stop();
+  /// New connections need the descriptor more than a closed socket's slow peer does.
+  void hurry_if_placeless();
   /// Makes room for another connection. False: this one is in use.
   bool abort_if_silent();
 
@@ -102,7 +106,6 @@ class socket_core final : public transport::waiter,
   void stop_actor();
   void check_actor();
   void give_up_place();
-  void flush_without_place(tick now);
   void leave_output_to_kernel();
   void count_late_write(std::unique_lock<std::mutex> lock);
   void close_transport();

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/notify_private.hpp>
 #include <coppice/runtime/tcp/asio_network_private.hpp>
 #include <coppice/runtime/tcp/connect_attempt_private.hpp>
+#include <coppice/runtime/tcp/descriptor_reserve_private.hpp>
 #include <coppice/runtime/tcp/memory_network_private.hpp>
 #include <coppice/runtime/tcp/network_thread_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -158,6 +159,8 @@ bool socket_registry::on_tick() {
   for (const tcp::socket_ptr& socket : due)
     if (auto used = socket->on_tick(); used.profile) users.emplace_back(std::move(used), socket);
   limit_buffers(std::move(users));
+  if (placeless_ > 0 && !home_->has_virtual_time() && tcp::are_descriptors_short())
+    for (const tcp::socket_ptr& socket : sockets_.all()) socket->hurry_if_placeless();
   return true;
 }
 

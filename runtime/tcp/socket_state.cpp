@@ -134,8 +134,7 @@ tick socket_state::patience() const noexcept {
         has_output() && reason_ == close_reason::none && actor_ != actor_phase::unborn;
     return waits && idle_ms_ > 0 ? idle_ms_ : never;
   }
-  const bool is_spare = (has_output() || !is_delivered_) && rules_.spare_bytes > 0 &&
-                        unsent_.size() <= rules_.spare_bytes && !is_in_hurry_;
+  const bool is_spare = (has_output() || !is_delivered_) && rules_.spare_bytes > 0 && !is_in_hurry_;
   return std::max(rules_.flush_ms, is_spare ? milliseconds{detail::spare_output_time}.count() : 0);
 }
 

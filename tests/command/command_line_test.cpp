@@ -22,7 +22,8 @@ address = "127.0.0.1:7102"
 
 }  // namespace
 
-TEST_CASE("an empty --data selects the cluster's store, except as the target of a restore") {
+TEST_CASE("an empty --data selects the cluster's store, except as the target of a restore" *
+          doctest::test_suite("real_time")) {
   const tools::folder here;
   const std::string file = here.file("cluster.toml", two_nodes), copy = here.path + "/copy.db";
   const auto backup = tools::coppice({"store", "backup", copy, "--config", file, "--data", ""});
@@ -32,7 +33,8 @@ TEST_CASE("an empty --data selects the cluster's store, except as the target of 
   CHECK(contains(refused.err, "--data: the path is empty"));
 }
 
-TEST_CASE("an empty --config selects no cluster file, which matters only if one is needed") {
+TEST_CASE("an empty --config selects no cluster file, which matters only if one is needed" *
+          doctest::test_suite("real_time")) {
   const tools::folder here;
   const std::string data = here.path + "/own.db", copy = here.path + "/copy.db";
   const auto backup = tools::coppice({"store", "backup", copy, "--config", "", "--data", data});

@@ -157,8 +157,11 @@ TEST_CASE("a full listener replaces only a connection that has been idle for a s
   closing_site site{{.connections = 1}};
   tools::peer first = site.served(), refused = site.send(site.get("/"));
   CHECK(says(refused, "HTTP/1.1 503", "Retry-After"));
-  site.time.advance(2s);
-  site.served();
+  CHECK(tools::eventually([&] {
+    site.time.advance(2s);
+    tools::peer next = site.send(site.get("/"));
+    return says(next, "HTTP/1.1 200", "");
+  }));
   CHECK(first.ended());
 }
 
@@ -166,14 +169,16 @@ TEST_CASE("an idle connection outlasts the ten minutes of a load balancer, or it
   const auto timeout = http::listener_options{}.idle_timeout;
   CHECK(timeout > 600s);
   closing_site site{{.idle_timeout = 2 * timeout}};
-  tools::peer older = site.served();
+  tools::peer client = site.served();
   site.time.advance(timeout + 1s);
-  tools::peer newer = site.served();
-  site.time.advance(timeout + 1s);
-  CHECK(older.ended());
-  newer.send(site.get("/"));
-  CHECK(says(newer, "HTTP/1.1 200", ""));
-  newer.close();
+  client.receive(200ms);  // several ticks
+  client.send(site.get("/"));
+  CHECK(says(client, "HTTP/1.1 200", ""));
+  CHECK(tools::eventually([&] {
+    site.time.advance(timeout);
+    client.receive(10ms);
+    return !client.send("\r\n");
+  }));
 }
 
 TEST_CASE("a client that stops reading is reset and counted, at its timeout or for a newcomer") {

@@ -260,7 +260,10 @@ TEST_CASE("options have the defaults of their specs, and convert every field") {
                                                                 .deadline = 4s,
                                                                 .max_wait = 5s,
                                                                 .tls_certificate = "b",
-                                                                .tls_key = "c"},
+                                                                .tls_key = "c",
+                                                                .idle_timeout = 7s,
+                                                                .stall_timeout = 8s,
+                                                                .stream_bytes = 9},
                                                                {.address = "a",
                                                                 .connections = 1,
                                                                 .in_hand = 2,
@@ -268,7 +271,10 @@ TEST_CASE("options have the defaults of their specs, and convert every field") {
                                                                 .deadline = 4s,
                                                                 .max_wait = 5s,
                                                                 .tls_certificate = "b",
-                                                                .tls_key = "c"});
+                                                                .tls_key = "c",
+                                                                .idle_timeout = 7s,
+                                                                .stall_timeout = 8s,
+                                                                .stream_bytes = 9});
   const auto changed = []<class Child>(Child) {
     return Child{.id = "a",
                  .restart = coppice::transient,

@@ -113,7 +113,7 @@ class checking : public coppice::actor<tcp::frame, filler> {
  private:
   void check(int steps) {
     if (steps == 0) return seen_.add("stored");
-    socket_.write("ok");
+    for (int line = 0; line < 20; ++line) socket_.write("ok");
     send(self(), filler{});
     ask(checker_, slow_call{}, 60s).then([this, steps](const auto&) { check(steps - 1); });
   }
@@ -174,7 +174,7 @@ TEST_CASE("after a reset, a chain of asks that keeps writing is stopped early") 
   peer.reset();
   s.run.advance(11s);
   CHECK(s.closes.text() == "broken");
-  CHECK(s.metric("late_writes_total") == 11);
+  CHECK(s.metric("late_writes_total") == 11 * 20);
 }
 
 TEST_CASE_TEMPLATE("a full mailbox drops no frame", Connection, crowded<false>, crowded<true>) {

@@ -120,16 +120,14 @@ TEST_CASE_FIXTURE(blocked_socket, "the limit on output omits 4 MiB and the large
 }
 
 TEST_CASE_FIXTURE(blocked_socket, "a flush lasts while the peer reads, but takes no place") {
-  std::size_t size = mebibyte;
   auto patience = 240s;
-  SUBCASE("of spare output") {}
-  SUBCASE("of more") { size = 5 * mebibyte, patience = 5s; }
+  SUBCASE("usually") {}
   SUBCASE("at the system's stop") {
     patience = 5s;
     write(1);
     state.hurry_flush(now);
   }
-  if (state.can_write()) write(size);
+  if (state.can_write()) write(5 * mebibyte);
   state.on_detached(now);
   pass(4s, 1);
   CHECK(has_place);
@@ -166,17 +164,21 @@ TEST_CASE_FIXTURE(filled_node, "stalled holders go first, and moving ones only a
   CHECK(budget->held_bytes() == 7 * mebibyte);
 }
 
-TEST_CASE_FIXTURE(filled_node, "many readers exhaust a node, but neither one nor unknown peers") {
-  const auto exhausts = [this](std::size_t holders, pace of_each) {
-    std::vector<std::shared_ptr<test_holder>> all;
-    while (all.size() < holders) all.push_back(hold(16 / holders, of_each));
-    return budget->is_exhausted();
-  };
-  CHECK(exhausts(16, pace::moving));
-  CHECK_FALSE(exhausts(16, pace::unknown));
-  CHECK_FALSE(exhausts(1, pace::moving));
-  const auto download = hold(16, pace::moving);
-  CHECK(budget->make_room(mebibyte));
+TEST_CASE_FIXTURE(filled_node, "many holders exhaust a node before any reader is released") {
+  std::size_t refused_from = 15;
+  SUBCASE("a filled node") {}
+  SUBCASE("an empty one") {
+    budget->on_reading(100 * mebibyte, 0);
+    refused_from = 62;
+  }
+  {
+    const auto download = hold(refused_from + 1, pace::moving);
+    CHECK_FALSE(budget->is_exhausted());
+  }
+  std::vector<std::shared_ptr<test_holder>> all;
+  while (!budget->is_exhausted() && all.size() < 100) all.push_back(hold(1, pace::moving));
+  CHECK(all.size() == refused_from);
+  CHECK(budget->held_bytes() == all.size() * mebibyte);
 }
 
 TEST_CASE_FIXTURE(filled_node, "a new buffer displaces only stalled ones") {

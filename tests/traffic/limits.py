@@ -94,9 +94,9 @@ def descriptors(program: Path, files: str, served: int) -> None:
 def closed_sockets(program: Path) -> None:
     """Peers that do not read their last reply keep few descriptors, and get it later."""
     with Service(program, files="256:256") as node:
-        links = []
-        for _ in range(3):
-            for _ in range(100):
+        links: list[socket.socket] = []
+        for _ in range(4):
+            for _ in range(75):
                 links.append(node.connect(node.lines, "last 600000\n"))
                 require(receives(links[-1], 1), f"client {len(links)} was refused")
             eventually(lambda: require(node.metric("tcp_connections") == 0, "they keep their places"))
