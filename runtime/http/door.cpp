@@ -246,10 +246,8 @@ task<> door::stopping(const exit_reason& why) {
     co_await moment;
   }
   server_->refuse_more();
-  const auto is_busy = [&] {
-    return !server_->all_answered() || (hosted.partly_read > 0 && cell_->now() < read_until);
-  };
-  for (serve(); why.clean() && is_busy(); serve()) {
+  for (serve(); why.clean(); serve()) {
+    if (server_->all_answered() && (hosted.partly_read == 0 || cell_->now() >= read_until)) break;
     auto moment = pause(drain_poll_interval);
     co_await moment;
   }
