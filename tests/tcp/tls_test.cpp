@@ -255,3 +255,36 @@ TEST_CASE("an idle TLS connection keeps no record buffer") {
           }) < limit);
   }
 }
+
+namespace {
+
+class acknowledgement_counter final : public tcp::transport {
+ public:
+  acknowledgement_counter(std::unique_ptr<transport> link, int& count)
+      : link_(std::move(link)), count_(count) {}
+
+  void acknowledge_input() override { ++count_; }
+  status read(std::string& to) override { return link_->read(to); }
+  status write(std::string_view& bytes) override { return link_->write(bytes); }
+  void wait(tcp::direction, std::shared_ptr<waiter>) override {}
+  void finish() override { link_->finish(); }
+  void reset_on_close() override { link_->reset_on_close(); }
+  bool is_delivered() override { return link_->is_delivered(); }
+  std::string peer_address() const override { return link_->peer_address(); }
+  std::string failure() const override { return link_->failure(); }
+
+ private:
+  const std::unique_ptr<transport> link_;
+  int& count_;
+};
+
+}  // namespace
+
+TEST_CASE("a server acknowledges the end of a handshake, which a client's first write awaits") {
+  const credentials files;
+  int acknowledgements = 0;
+  connection in{files.of()};
+  in.ours = std::make_unique<acknowledgement_counter>(std::move(in.ours), acknowledgements);
+  REQUIRE(in.accept(files.of()) == "ok");
+  CHECK(acknowledgements == 1);
+}
