@@ -22,6 +22,10 @@ struct listed_events {
   static constexpr bool contain = one_of<E, bare_t<Listed>...>;
 };
 
+/// A group must know this before the first request, to be able to route that request again.
+template <class E>
+inline const bool sets_postponable = (is_postponable<E> = true);
+
 }  // namespace detail
 
 /// Lets messages wait until the actor is in a state to handle them.
@@ -31,10 +35,9 @@ struct listed_events {
 /// While `on`, messages of the types `Es` wait, and other messages pass them. Released messages run
 /// in their order of arrival, before newer ones. Their deadlines keep running.
 ///
-/// Postponed messages have their own `capacity` and `mailbox_bytes`. Beyond those, a request fails
-/// with `overloaded`, and a one-way message is a dead letter. When the incarnation ends, they
-/// return to the head of the mailbox. Only the actor itself may call this. An isolated actor
-/// cannot, and gets a `bad_result` with `invalid`.
+/// Postponed messages have the limits of a mailbox, separately from the other messages, and `room`
+/// waits for them. When the incarnation ends, they return to the head of the mailbox. Only the
+/// actor itself may call this. An isolated actor cannot, and gets a `bad_result` with `invalid`.
 template <class... Es, std::derived_from<actor_base> Actor>
 void postpone(Actor& here, bool on) {
   static_assert(
@@ -44,6 +47,7 @@ void postpone(Actor& here, bool on) {
   using listed = typename Actor::template events<detail::listed_events>;
   static_assert(sizeof...(Es) > 0 && (listed::template contain<Es> && ...),
                 "coppice: postpone<Es...> takes one or more of the actor's own events");
+  (static_cast<void>(detail::sets_postponable<Es>), ...);
   (detail::cell_of::get(here).postpone(detail::event_type_of<Es>, on), ...);
 }
 

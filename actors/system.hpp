@@ -31,6 +31,10 @@ struct system_options {
   /// Answers, pauses and room that one actor may wait for at a time. The next one fails with
   /// `limit`.
   std::uint32_t pending_asks = 100'000;
+  /// The memory that all mailboxes with the default `capacity` and `overflow` share for bursts of
+  /// one-way messages beyond that capacity. 0: there is none. A node lowers this default to a
+  /// quarter of its memory limit.
+  std::uint64_t mailbox_reserve_bytes = std::uint64_t{256} << 20;
 };
 
 struct spawn_options {

@@ -53,7 +53,7 @@ child_info child_reporter::info(child_index index, cell& child) const {
     row.last_up = v.last_up;
   }
   if (v.state == child_state::running) row.up = now - v.started_at;
-  row.waiting = child.depth() + child.postponed_count();
+  row.waiting = child.waiting_messages();
   row.handled = child.handled();
   row.label = current_label(child);
   const bool missing = v.state == child_state::restarting || v.state == child_state::parked;

@@ -11,6 +11,7 @@
 
 #include <coppice/actors/detail/apart.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/replica_entry.hpp>
 #include <coppice/actors/outside_gate_private.hpp>
 
@@ -54,6 +55,7 @@ system::implementation::implementation(system_options given, bool is_determinist
       deterministic(is_deterministic) {
   if (!deterministic) detail::enter_replica();
   watch = options.watch;
+  reserve->set_limit(options.mailbox_reserve_bytes);
   config.home = this;
   config.options = &options;
   config.has_virtual_time = deterministic;

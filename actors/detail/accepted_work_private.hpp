@@ -21,6 +21,8 @@ struct accepted_work {
   static constexpr tick background_handler_ms = 60'000;
 
   std::atomic<stage> now{stage::fresh};  ///< any thread may read it
+  /// Any thread: the last deadline of the requests that the actor is handling.
+  std::atomic<tick> replies_due{0};
   std::uint64_t last_message = 0;  ///< the value of `cell::handled` after the accepted messages
   tick handlers_since = 0;
   /// Once finished: expires when the requests that are in reply slots at that time are answered.

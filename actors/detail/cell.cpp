@@ -65,7 +65,8 @@ cell::cell(core& home, const actor_type& type, const factory_type& made_by,
       is_cleared_(false),
       continues_asks_(false),
       is_of_application_(is_application_class(type)) {
-  gate_.store(std::min(backlog_depth(), first_gate), std::memory_order_relaxed);
+  if (is_owned_ && parent->find_ownership()->busy) marks_.store(tracked, std::memory_order_relaxed);
+  gate_.store(is_tracked() ? 0 : std::min(backlog_depth(), first_gate), std::memory_order_relaxed);
   if (options.max_wait_ms > 0) start_shedding(options.max_wait_ms);
 }
 
@@ -180,25 +181,14 @@ void cell::refused(node* x, lane::outcome why) noexcept {
     refused(static_cast<request*>(x), why);
     return;
   }
+  std::string_view advice;
+  if (why == lane::outcome::full && has_elastic_mailbox() &&
+      (why = push_into_reserve(x, advice)) == lane::outcome::put)
+    return;
   if (admits_own_message(x, why)) return;
   report_gap(*this, *x);
-  home().dead(as_dead_letter(why), *x, this, overflow_advice(*this, why));
+  home().dead(as_dead_letter(why), *x, this, advice.empty() ? overflow_advice(*this, why) : advice);
   destroy(x);
-}
-
-void cell::send_backlog(node* x) noexcept {
-  using enum lane::outcome;
-  lane::outcome outcome = push(x);
-  if (outcome == full && policy_ == overflow::reject && capacity_ == cell_options{}.capacity) {
-    const std::uint32_t weight = weight_of(*x);
-    outcome = weight > 0 && !put_on(weight) ? heavy : lane_.push(x, true, lane::max_capacity);
-    if (outcome == wake) {
-      schedule_for_event();
-      return;
-    }
-    if (weight > 0 && outcome != put && outcome != heavy) take_off(weight);
-  }
-  if (outcome != put) refused(x, outcome);
 }
 
 /// An actor's loop ends if it loses a message to itself. Such a message therefore has a reserve
@@ -210,7 +200,7 @@ bool cell::admits_own_message(node* x, lane::outcome why) noexcept {
       (state() != cell_state::starting && state() != cell_state::running))
     return false;
   const std::uint32_t weight = weight_of(*x);
-  if (depth() >= limit() + own_message_reserve ||
+  if (depth() >= limit() + messages_in_reserve() + own_message_reserve ||
       (weight > 0 && weight_.load(std::memory_order_relaxed) > std::uint64_t{2} * weight_limit_))
     return false;
   enters_mailbox(*x);
@@ -303,8 +293,9 @@ std::uint32_t cell::limit() const noexcept {
 }
 
 /// In a burst the first event waits for the shortest time. So further ones are timed, each with
-/// several times as many before it.
-lane::outcome cell::push_at_gate(node* x) noexcept {
+/// several times as many before it. The gate of a tracked cell stays closed.
+inline lane::outcome cell::push_behind_gate(node* x, bool is_tracked) noexcept {
+  constexpr std::uint32_t tracked_sampling = 16;
   if (type_->redirect) {
     take_off(weight_of(*x));
     type_->redirect(*this, x);
@@ -316,8 +307,11 @@ lane::outcome cell::push_at_gate(node* x) noexcept {
   const std::uint32_t waiting = is_reported ? backlog : lane_.depth();
   if (waiting >= backlog && !is_reported) report_backlog();
   if (is_shedding()) return push_or_shed(x);
-  const bool is_timed = gate_.load(std::memory_order_relaxed) < backlog;
-  if (is_timed) gate_.store(std::min(backlog, 4 * (waiting + 1)), std::memory_order_relaxed);
+  const bool is_timed = is_tracked
+                            ? (handled() + waiting) % tracked_sampling == 1 && waiting < backlog
+                            : gate_.load(std::memory_order_relaxed) < backlog;
+  if (is_timed && !is_tracked)
+    gate_.store(std::min(backlog, 4 * (waiting + 1)), std::memory_order_relaxed);
   // What a proxy has waits for an actor on another node.
   node* const arrival =
       is_timed && waiting < most && !type_->proxy ? new arrival_node{home().time()} : nullptr;
@@ -328,6 +322,19 @@ lane::outcome cell::push_at_gate(node* x) noexcept {
     return lane::outcome::put;
   }
   if (outcome != lane::outcome::put && arrival) destroy(arrival);
+  return outcome;
+}
+
+lane::outcome cell::push_at_gate(node* x) noexcept {
+  return is_tracked() ? push_tracked(x) : push_behind_gate(x, false);
+}
+
+[[gnu::noinline]] lane::outcome cell::push_tracked(node* x) noexcept {
+  const cell_ptr alive{this};
+  busy_descendants& busy = *parent_->find_ownership()->busy;
+  busy.begin_push(*this);
+  const lane::outcome outcome = push_behind_gate(x, true);
+  busy.end_push(*this);
   return outcome;
 }
 
@@ -350,7 +357,20 @@ void cell::mark(cell* running) noexcept {
   slice->running.store(running, std::memory_order_release);
 }
 
+/// After the slice, another thread may already run the cell.
+[[gnu::noinline]] bool cell::run_and_account(std::uint32_t budget, slice_work& work) {
+  const cell_ptr alive{this};
+  work.is_accounted = true;
+  const bool again = run(budget, work);
+  settle_reserve();
+  if (is_tracked()) parent_->find_ownership()->busy->update(*this);
+  return again;
+}
+
 bool cell::run(std::uint32_t budget, slice_work& work) {
+  if ((marks_.load(std::memory_order_relaxed) & (tracked | uses_reserve)) && !work.is_accounted)
+      [[unlikely]]
+    return run_and_account(budget, work);
   struct context {
     cell* previous;
     explicit context(cell* x) noexcept : previous(std::exchange(this_worker.running, x)) {}
@@ -387,9 +407,8 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       has_stepped = step_postponing();
     } else if (listens && type_->is_interleaved && listening_ != listening::to_none) {
       x = next_interleaved();
-    } else if (awaits_children_) {
-      if (extras_->stop_until) want_wake(extras_->stop_until);
-      refuse_descendants(lane_.take());
+    } else if (has_callers_to_release()) {
+      x = next_while_ending();
     } else {
       // Only one that has not ended at once needs a deadline.
       if (extras_ && extras_->stop_until) want_wake(extras_->stop_until);
@@ -480,6 +499,15 @@ node* cell::next_interleaved() noexcept {
     sort(std::exchange(held_first_, nullptr));
   }
   if (!lane_.empty()) sort(lane_.take());
+  // A credit waits only for what came before it; see `complete_credit`.
+  if (held_first_ && turns_ && listening_ != listening::to_interleaved && !is_durable())
+      [[unlikely]]
+    while (held_first_ && held_first_->type->kind == node_kind::credit) {
+      node* const credit = std::exchange(held_first_, held_first_->next);
+      if (!held_first_) held_last_ = nullptr;
+      credit->next = nullptr;
+      e.interleaved.append(credit);
+    }
   if (held_first_) time_blocked_message(nullptr);
   if (!e.interleaved.first || open_turns() < max_turns) return e.pop_interleaved();
   time_blocked_message(e.interleaved.last);
@@ -499,11 +527,7 @@ void cell::append(node* first) noexcept {
 bool cell::not_for_us(node* x) noexcept {
   if (type_->proxy && x->type->kind != node_kind::request) return false;
   switch (x->type->kind) {
-    case node_kind::credit: {
-      x->type = &credit_node::as_reply;
-      answer(static_cast<request*>(x));
-      return true;
-    }
+    case node_kind::credit: complete_credit(static_cast<request*>(x)); return true;
     case node_kind::notice: {
       bool ours = static_cast<notice*>(x)->incarnation == incarnation();
       if (ours && has_record(*x, notice_node<exit_signal>::type_record)) {

@@ -34,6 +34,7 @@ namespace detail {
 class attachment;
 class ownership;
 class pending_replies;
+class reserve_share;
 struct accepted_work;
 struct arrival_node;
 struct cell_diagnostics;
@@ -41,6 +42,7 @@ struct core;
 struct extras;
 struct held_work;
 struct mailbox_shedding;
+struct node_queue;
 struct timer_key;
 struct turn;
 struct waiting;
@@ -103,10 +105,13 @@ struct turn {
   turn* previous = nullptr;
   turn_kind kind = turn_kind::event;
   bool is_accepted = false;  ///< see accepted_work_private.hpp
+  bool is_late = false;  ///< it began after the actor was told to stop
   std::uint32_t open = 1;  ///< the length of the cell's list; valid only in its first turn
   running_message message;  ///< empty: it is the envelope
   tick deadline = 0;  ///< see `slice_mark`
   pending_replies* reply_sets = nullptr;  ///< the first of those that belong to it
+  /// The waits for room that end with this turn and the older ones.
+  node *first_credit = nullptr, *last_credit = nullptr;
 };
 
 /// Something a turn, or a continuation, waits for until a deadline. Lives in the frame that
@@ -148,6 +153,7 @@ struct slice_work {
   std::uint32_t steps = 0;  ///< messages from the mailbox, and passes through the system list
   std::uint32_t system_passes = 0;
   bool is_borrowed = false;  ///< set by the caller; see `queue_claim`
+  bool is_accounted = false;  ///< it runs within `cell::run_and_account`
 };
 
 class cell {
@@ -182,7 +188,7 @@ class cell {
       refused(x, outcome);
   }
   /// Like `send` or `ask`, for a message that may belong to a backlog which the runtime has built
-  /// up. A mailbox with the default options takes such messages up to `lane::max_capacity`.
+  /// up. Such a request may use the mailbox reserve too.
   void send_backlog(node* x) noexcept;
   bool tell(control what, exit_reason why = {}, cell* from = nullptr) noexcept;
   /// `index`: what the parent calls it in the reports that follow. `in_order`: its end is told to
@@ -223,7 +229,12 @@ class cell {
   bool held_only_by(std::uint32_t others) const noexcept {
     return references_.load(std::memory_order_acquire) <= 1 + others;
   }
+  /// The messages in the mailbox. During a burst, a figure above 65,535 may be too low.
   std::uint32_t depth() const noexcept { return lane_.depth(); }
+  /// The same for operators, with the whole burst and with postponed messages.
+  std::uint32_t waiting_messages() const noexcept;
+  /// Whether one-way messages beyond `capacity` may use the mailbox reserve.
+  bool has_elastic_mailbox() const noexcept;
   /// The mailbox is at least a quarter full, in messages or in bytes. A momentary figure.
   bool has_backlog() const noexcept { return depth() >= backlog_depth() || has_heavy_backlog(); }
   queue_claim& claim() noexcept { return claim_; }
@@ -268,8 +279,10 @@ class cell {
   const cell_diagnostics* find_diagnostics() const noexcept;
   /// Its parent is an actor that has spawned it, and not a supervisor.
   bool is_owned() const noexcept { return is_owned_; }
-  /// An owned child has begun the end of its last incarnation. It stays true.
+  /// The last incarnation of an owned child takes no further message. It stays true.
   bool is_leaving() const noexcept { return marks_.load(std::memory_order_relaxed) & leaves; }
+  /// It descends from an actor of a group, and is listed in `busy_descendants` while it has work.
+  bool is_tracked() const noexcept { return marks_.load(std::memory_order_relaxed) & tracked; }
   /// Null: the actor has never spawned a child.
   ownership* find_ownership() const noexcept;
   /// Its owned children and its postponed messages. Momentary figures.
@@ -346,7 +359,9 @@ class cell {
   /// Fills in who asks, until when and on whose behalf, registers `w` and sends.
   void ask(cell* to, request* x, waiting& w, std::int64_t ms);
   /// The same without sending it. Null: it cannot be asked, and has been answered.
-  request* prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms);
+  request* prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms) {
+    return prepare_ask(to, x, w, ms, nullptr);
+  }
   /// The event of the turn that waits, which is about to be given up; null: there is none.
   node* take_waiting_event() noexcept;
   /// An uncounted node waits behind all others, even if the mailbox refuses messages.
@@ -422,6 +437,8 @@ class cell {
   }
   void report_backlog() noexcept;
   lane::outcome push_at_gate(node* x) noexcept;
+  [[gnu::always_inline]] inline lane::outcome push_behind_gate(node* x, bool is_tracked) noexcept;
+  lane::outcome push_tracked(node* x) noexcept;
   /// Apart, so that a light event's way stays short enough to be inlined.
   lane::outcome push_weighed(node* x) noexcept;
   bool put_on(std::uint32_t weight) noexcept;
@@ -457,9 +474,35 @@ class cell {
   template <class Take>
   void remove_requests(Take take) noexcept;
   void give_back() noexcept;
-  void refuse_cycles() noexcept;
+  template <class Take>
+  void remove_waiting_requests(Take take) noexcept;
+  waiting* find_wait(std::uint32_t seq) const noexcept;
+  request* prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms, bool* may_be_cycle);
+  bool run_and_account(std::uint32_t budget, slice_work& work);
   bool begin_request(request& r) noexcept;
   bool runs_delivery() const noexcept;
+
+  // Cycles of asks: cell_cycles.cpp.
+  cause_ptr cycle_with(const cell& to, const event_type& event, bool* may_be_cycle) const;
+  bool awaits_reply_to(const request& r) const noexcept;
+  void refuse_cycles() noexcept;
+
+  // Messages beyond the capacity: cell_reserve.cpp.
+  lane::outcome push_into_reserve(node* x, std::string_view& advice) noexcept;
+  std::uint32_t messages_in_reserve() const noexcept;
+  void settle_reserve() noexcept;
+  void take_over_reserve(reserve_share& postponed) noexcept;
+
+  // Waits for room beside open turns: cell_room.cpp.
+  void complete_credit(request* x) noexcept;
+  static void pass_credits(turn& ended, turn* older) noexcept;
+
+  // Requests that an ending actor waits for: cell_ending.cpp.
+  bool has_callers_to_release() const noexcept;
+  node* next_while_ending() noexcept;
+  void sort_while_ending(node* first, node_queue& others) noexcept;
+  bool delays_end(const node& x) const noexcept;
+  void refuse_while_ending(node* x) const noexcept;
 
   // Load shedding: cell_shedding.cpp.
   static constexpr std::uint8_t evicts_oldest = 1, sheds = 2, times_turn = 4;  // of `screening_`
@@ -509,7 +552,11 @@ class cell {
   bool defer_until_start(control_node& c);
   bool await_children(const exit_reason& why, bool was_starting) noexcept;
   void check_children() noexcept;
-  void refuse_descendants(node* first) noexcept;
+  void mark_leaving() noexcept;
+  void remember_exit(const exit_reason& why) noexcept;
+  exit_reason exit_seen_by(const cell& other, const char* otherwise, std::string where = {}) const;
+  bool tell_relation(cell& other, control what) noexcept;
+  bool has_exited_before(const control_node& relation) const noexcept;
   void release_owner() noexcept;
 
   // Postponed messages: cell_postponing.cpp.
@@ -520,6 +567,8 @@ class cell {
   void sweep_postponed();
   void schedule_postponed_sweep(tick due);
   void return_postponed() noexcept;
+  template <class Take>
+  void remove_postponed(Take take) noexcept;
 
   // Messages that wait behind interleaved turns: cell_starvation.cpp.
   void time_blocked_message(const node* interleaved);
@@ -594,7 +643,6 @@ class cell {
   extras& more();
   exit_reason reason_of(const std::exception_ptr& failure) const noexcept;
   exit_reason reason_of(const std::exception& failure) const noexcept;
-  bool would_deadlock(cell* to, const event_type& event, std::string& chain) const;
   void mark(cell* running) noexcept;
 
   [[no_unique_address]] lane lane_;  // what follows fits into its padding
@@ -634,8 +682,9 @@ class cell {
   std::atomic<bool> has_timers_{false};
   std::atomic<bool> has_diagnostics_{false};
   static constexpr std::uint8_t has_ownership = 1, has_postponed = 2, leaves = 4,
-                                hears_of_constructions = 8;
-  std::atomic<std::uint8_t> marks_{0};  ///< these, which are never cleared
+                                hears_of_constructions = 8, tracked = 16, uses_reserve = 32,
+                                was_shut_down = 64, has_last_exit = 128;
+  std::atomic<std::uint8_t> marks_{0};  ///< these; see `remember_exit` for the last two
   const bool is_owned_;
   std::atomic<std::uint8_t> caf_marks_{0};  ///< CAF has had a handle; the address has ended
   std::atomic<bool> ends_with_incarnation_;  ///< links ask for it when they tell a peer of the cell
@@ -692,8 +741,11 @@ error chain_too_long(const cell& where);
 /// too. False: the chain is too long, and `x` has been answered.
 [[nodiscard]] bool add_asker_to_chain(request* x, const cell& forwarder);
 
-/// Whether `who` asks `r` or waits for its answer, and so could not give it.
+/// Whether `who` asks `r` or waits for its answer, and so could not give it. It may have stopped
+/// waiting; `control::refuse_cycles` lets it decide.
 bool waits_for(const cell& who, const request& r) noexcept;
+/// The same, even if `who` could interleave `r`.
+bool is_waiting_caller(const cell& who, const request& r) noexcept;
 
 /// Sends `x`, which holds an answer now, to its asker.
 void answer(request* x) noexcept;

@@ -2,6 +2,9 @@
 #include <coppice/actors/detail/accepted_work_private.hpp>
 #include <coppice/actors/detail/cell_private.hpp>
 
+#include <coppice/actors/delegate.hpp>
+
+#include <algorithm>
 #include <utility>
 
 namespace coppice::detail {
@@ -72,6 +75,7 @@ void cell::follow(accepted_work& work) noexcept {
   };
   if (work.now == finished) return;
   if (work.now == fresh) {
+    peek_mailbox();  // which makes the depth exact
     work.last_message = handled() + depth();
     work.handlers_since = now();
     work.now = mailbox;
@@ -81,6 +85,12 @@ void cell::follow(accepted_work& work) noexcept {
   const auto counts = [skips_background](const turn& t) {
     return !skips_background || !t.envelope || t.envelope->type->kind == node_kind::request;
   };
+  tick replies_due = 0;
+  for (const turn* t = turns_; t; t = t->next)
+    if (const request* const asked = request_of(t);
+        asked && (t->is_accepted || work.now == mailbox))
+      replies_due = std::max(replies_due, handler_deadline(*asked));
+  work.replies_due = replies_due;
   if (is_holding()) return;  // its messages wait for the end of a quarantine
   if (work.now == mailbox) {
     if (depth() > 0 && handled() < work.last_message) {

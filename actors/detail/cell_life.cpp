@@ -113,6 +113,8 @@ void cell::mark_stop(exit_reason why, tick until) noexcept {
   stop_wanted_ = true;
   extras& e = more();
   if (first) e.stop_reason = std::move(why);
+  e.partitioned = false;  // see `next_while_ending`
+  mark_leaving();
   if (until && (!e.stop_until || until < e.stop_until)) e.stop_until = until;
 }
 
@@ -223,6 +225,7 @@ void cell::destroy_incarnation(exit_reason why, bool was_starting) noexcept {
   if (is_of_application_) home().totals.add_actors(this_worker.shard, -1);
   state_.store(cell_state::down, std::memory_order_relaxed);
   if (reject_while_restarting_) lane_.refuse_restarting();
+  if (is_owned_) remember_exit(why);
   if (extras_) {
     extras& e = *extras_;
     for (node* x = std::exchange(e.envelopes, nullptr); x;) settle(std::exchange(x, x->next), why);
@@ -308,9 +311,8 @@ void cell::gather() noexcept {
 void cell::give_back() noexcept {
   // A request for a key waits for an actor that restarts, but not for a silent node.
   const errc why = type().proxy ? errc::unreachable : errc::restarting;
-  remove_requests([why](request* r, const arrival_node*, std::uint32_t) {
-    return r->sink() && r->sink()->takes_back(r, why, nullptr);
-  });
+  remove_waiting_requests(
+      [why](request* r) { return r->sink() && r->sink()->takes_back(r, why, nullptr); });
 }
 
 void cell::discard_messages(const node_type& record) noexcept {
@@ -318,22 +320,13 @@ void cell::discard_messages(const node_type& record) noexcept {
   const auto matches = [&record](const node& x) {
     return is_lazy(x) ? x.type == &record : x.type->destroy == record.destroy;
   };
-  if (postponed_count() > 0) extras_->postponed->remove_if(matches, &destroy);
-  remove_messages([&matches](node* x, const arrival_node*, std::uint32_t) {
+  const auto discard = [&matches](node* x) {
     if (!matches(*x)) return false;
     destroy(x);
     return true;
-  });
-}
-
-void cell::refuse_cycles() noexcept {
-  if (!turns_ || continues_asks_) return;
-  remove_requests([this](request* r, const arrival_node*, std::uint32_t) {
-    if (!waits_for(*this, *r)) return false;
-    answer_failed(r, errc::cycle,
-                  make_cause("a cycle of asks: " + path() + " waits for this answer", path()));
-    return true;
-  });
+  };
+  remove_postponed(discard);
+  remove_messages([&discard](node* x, const arrival_node*, std::uint32_t) { return discard(x); });
 }
 
 void cell::handle_later(node* x) noexcept {
@@ -373,6 +366,7 @@ void cell::drop_mailbox(dead_letter_reason why) noexcept {
     drop(x, why);
   }
   held_last_ = nullptr;
+  settle_reserve();
 }
 
 void cell::end_address(const exit_reason& why) noexcept {

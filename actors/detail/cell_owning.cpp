@@ -22,10 +22,11 @@ bool blocks_descendant(const node& x, const cell& owner) noexcept {
   return is_owned_by(asked.asker(), owner);
 }
 
-bool has_delegated_work(const cell& owner) noexcept {
-  const ownership* const owned = owner.find_ownership();
-  return owned && owned->delegated > 0 &&
-         owner.now() < owned->last_delegated_at + owner.shutdown_ms();
+bool is_callback(const node& x, const cell& actor) noexcept {
+  if (x.type->kind != node_kind::request) return false;
+  const auto& asked = static_cast<const request&>(x);
+  return blocks_descendant(x, actor) ||
+         (!actor.is_durable() && is_waiting_caller(actor, asked) && !waits_for(actor, asked));
 }
 
 ownership* cell::find_ownership() const noexcept {
@@ -33,6 +34,9 @@ ownership* cell::find_ownership() const noexcept {
 }
 
 void cell::set_ownership(std::unique_ptr<ownership> made) {
+  if (is_tracked()) made->busy = parent_->find_ownership()->busy;
+  else if (!is_owned_ && parent_ && parent_->type().forwards)
+    made->busy = std::make_shared<busy_descendants>();
   more().owned = std::move(made);
   marks_.fetch_or(has_ownership, std::memory_order_release);
 }
@@ -83,10 +87,7 @@ bool cell::await_children(const exit_reason& why, bool was_starting) noexcept {
     if (blocks_descendant(**link, *this)) settle(std::exchange(*link, (*link)->next), why);
     else link = &(*link)->next;
   }
-  node_queue queued = std::exchange(e.interleaved, {});
-  queued.append(std::exchange(held_first_, nullptr));
-  held_last_ = nullptr;
-  refuse_descendants(queued.first);
+  e.partitioned = false;  // see `next_while_ending`
   return true;
 }
 
@@ -97,24 +98,45 @@ void cell::check_children() noexcept {
   destroy_incarnation(extras_->stop_reason, extras_->was_starting);
 }
 
-/// Answers the requests in this chain for which descendants wait, and keeps the other messages.
-void cell::refuse_descendants(node* first) noexcept {
-  while (first) {
-    node* const x = std::exchange(first, first->next);
-    x->next = nullptr;
-    const bool is_arrival = first && x->type->kind == node_kind::arrival;
-    if (!blocks_descendant(is_arrival ? *first : *x, *this)) {
-      append(x);
-    } else if (is_arrival) {
-      destroy(x);
-    } else {
-      if (x->type->counted()) leaves_mailbox(*x);
-      answer_failed(static_cast<request*>(x), errc::cycle,
-                    make_cause("the actor is ending and waits for its children, one of which "
-                               "waits for this reply",
-                               path()));
-    }
+/// A child may end before its parent's `watch` or `link` arrives. Most children end with a plain
+/// `normal` or `shutdown`, which need no `extras`.
+void cell::remember_exit(const exit_reason& why) noexcept {
+  constexpr std::uint8_t both = was_shut_down | has_last_exit;
+  if (marks_.load(std::memory_order_relaxed) & both)
+    marks_.fetch_and(static_cast<std::uint8_t>(~both), std::memory_order_relaxed);
+  if (why.why() || !why.clean()) {
+    more().last_exit = why;
+    marks_.fetch_or(has_last_exit, std::memory_order_relaxed);
+  } else if (why.what() == exit_reason::kind::shutdown) {
+    marks_.fetch_or(was_shut_down, std::memory_order_relaxed);
   }
+}
+
+/// What `other` learns of an earlier exit. On the cell's thread, or once the address has ended.
+exit_reason cell::exit_seen_by(const cell& other, const char* otherwise, std::string where) const {
+  if (!is_owned_ || parent() != &other || incarnation() == 0)
+    return exit_reason{exit_reason::kind::noproc, make_cause(otherwise, std::move(where))};
+  const std::uint8_t marks = marks_.load(std::memory_order_relaxed);
+  if (marks & has_last_exit) return extras_->last_exit;
+  return marks & was_shut_down ? exit_reason::shutdown() : exit_reason::normal();
+}
+
+/// False: the other address has ended.
+bool cell::tell_relation(cell& other, control what) noexcept {
+  auto* const c = new control_node{what};
+  c->from = cell_ptr{this};
+  c->incarnation = incarnation();
+  c->flag = other.is_owned() && other.parent() == this &&
+            extras_->owned->spawning_message == handled() &&
+            other.number() >= extras_->owned->first_of_handler;
+  if (other.push_system(c)) return true;
+  destroy(c);
+  return false;
+}
+
+/// Whether an incarnation has ended between `spawn_child` and this `watch` or `link`.
+bool cell::has_exited_before(const control_node& relation) const noexcept {
+  return relation.flag && incarnation() > (state() == cell_state::down ? 0U : 1U);
 }
 
 /// A child's cell holds its parent's, so the last ref to a leaf can free a whole branch. This loop

@@ -15,12 +15,13 @@ namespace coppice::detail {
 
 namespace {
 
-bool is_expired_request(const node& x, tick now) noexcept {
-  return x.type->kind == node_kind::request && static_cast<const request&>(x).until <= now;
-}
-
-/// For an expired request or a cancelled timer.
+/// For an expired request or credit, or a cancelled timer.
 void discard_postponed(const cell& here, node* x) noexcept {
+  if (x->type->kind == node_kind::credit)
+    return answer_failed(
+        static_cast<request*>(x), errc::timeout,
+        make_cause("no room within the deadline: the actor postpones earlier messages",
+                   here.path()));
   if (x->type->kind != node_kind::request) return destroy(x);
   answer_failed(static_cast<request*>(x), errc::expired,
                 make_cause("its deadline passed while it was postponed", here.path()));
@@ -49,6 +50,7 @@ void cell::postpone(const event_type& event, bool on) {
   if (closing_ || (!on && listening_ != listening::postponing)) return;
   if (!more().postponed) {
     extras_->postponed = std::make_unique<postponed_messages>();
+    extras_->postponed_reserve = std::make_unique<reserve_share>();
     marks_.fetch_or(has_postponed, std::memory_order_release);
   }
   extras_->postponed->set(event, on);
@@ -63,6 +65,7 @@ bool cell::step_postponing() {
   };
   if (node* const released = all.take_released(may_run)) {
     if (!turns_) extras_->is_wait_timed = false;
+    extras_->postponed_reserve->settle(all.counted(), capacity_);
     dispatch_released(released);
     return true;
   }
@@ -82,26 +85,40 @@ bool cell::step_postponing() {
 }
 
 bool cell::is_postponed(const node& x) const noexcept {
-  return listening_ == listening::postponing && extras_->postponed->is_on(event_in(x));
+  if (listening_ != listening::postponing) return false;
+  // A credit without a deadline only follows a notice through the mailbox.
+  if (x.type->kind == node_kind::credit)
+    return static_cast<const request&>(x).until != 0 && extras_->postponed->counted() > 0;
+  return extras_->postponed->is_on(event_in(x));
 }
 
 void cell::add_postponed(node* x) {
-  if (is_expired_request(*x, now())) return discard_postponed(*this, x);
+  if (is_expired(*x, now())) return discard_postponed(*this, x);
   postponed_messages& all = *extras_->postponed;
+  if (x->type->kind == node_kind::credit) {
+    all.add_credit(x);
+    return schedule_postponed_sweep(all.first_deadline());
+  }
   const std::uint32_t weight = weight_of(*x);
+  const auto is_heavy = [&] {
+    return weight > 0 && all.kib() > 0 && all.kib() + weight > weight_limit_;
+  };
   const auto is_full = [&] {
     // An actor's timers have their own limit.
     if (!x->type->counted())
       return x->type->kind == node_kind::notice && all.uncounted() >= 2 * max_relations;
-    return all.counted() >= capacity_ ||
-           (weight > 0 && all.kib() > 0 && all.kib() + weight > weight_limit_);
+    return all.counted() >= capacity_ || is_heavy();
   };
   const bool has_expired = all.first_deadline() != 0 && all.first_deadline() <= now();
-  if (has_expired && is_full()) sweep_postponed();
+  // A sweep reads all messages, so a burst in the reserve must not cause one for each deadline.
+  if (has_expired && is_full() && !extras_->postponed_reserve->is_in_use()) sweep_postponed();
   const bool is_memory_low =
       weight > 0 && all.kib() >= backlog_kib_under_pressure && is_refused_for_memory(home(), *x);
-  if (!is_paced(*x) && (is_memory_low || is_full()))
-    return refuse_postponed(*this, x, is_memory_low);
+  const auto fits = [&] {
+    return !is_full() || (has_elastic_mailbox() && !is_heavy() &&
+                          extras_->postponed_reserve->admits(*home().reserve, *x));
+  };
+  if (!is_paced(*x) && (is_memory_low || !fits())) return refuse_postponed(*this, x, is_memory_low);
   if (x->type->on_postponed) x->type->on_postponed(x, true);
   all.add(x, *event_in(*x));
   schedule_postponed_sweep(all.first_deadline());
@@ -111,7 +128,7 @@ void cell::add_postponed(node* x) {
 void cell::dispatch_released(node* x) {
   if (!x->type->counted()) return dispatch(x);
   if (x->type->on_postponed) x->type->on_postponed(x, false);
-  if (is_expired_request(*x, now())) return discard_postponed(*this, x);
+  if (is_expired(*x, now())) return discard_postponed(*this, x);
   if (x->type->kind == node_kind::request) {
     enters_mailbox(*x);
     if (!begin_request(*static_cast<request*>(x))) return;
@@ -126,9 +143,11 @@ void cell::dispatch_released(node* x) {
 /// An expired request is answered promptly, because it holds a place in its group or guard.
 void cell::sweep_postponed() {
   postponed_messages& all = *extras_->postponed;
-  all.remove_if(
-      [this, at = now()](const node& x) { return is_expired_request(x, at) || !event_in(x); },
-      [this](node* x) { discard_postponed(*this, x); });
+  remove_postponed([this, at = now()](node* x) {
+    if (!is_expired(*x, at) && (x->type->kind == node_kind::credit || event_in(*x))) return false;
+    discard_postponed(*this, x);
+    return true;
+  });
   all.sweep_at = 0;
   schedule_postponed_sweep(all.first_deadline());
 }
@@ -151,14 +170,15 @@ void cell::return_postponed() noexcept {
   all.release_all();
   node_queue returned;
   while (node* const x = all.take_released([](const event_type&) { return true; })) {
-    if (!x->type->counted() || is_expired_request(*x, now())) {
+    if ((!x->type->counted() && x->type->kind != node_kind::credit) || is_expired(*x, now())) {
       discard_postponed(*this, x);
       continue;
     }
     x->next = nullptr;
-    enters_mailbox(*x);
+    if (x->type->counted()) enters_mailbox(*x);
     returned.append(x);
   }
+  take_over_reserve(*extras_->postponed_reserve);
   sweep_postponed();
   returned.append(std::exchange(extras_->interleaved, {}).first);
   returned.append(held_first_);

@@ -16,6 +16,7 @@
 #include <coppice/actors/detail/cell_waits.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/held_messages_private.hpp>
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/postponed_messages_private.hpp>
 #include <coppice/actors/detail/relation_set_private.hpp>
@@ -29,8 +30,9 @@
 /// waits), cell_life.cpp (start to end of incarnation and address), cell_signals.cpp (control
 /// events, timers, watches, links), cell_shedding.cpp (load shedding), cell_screening.cpp and
 /// cell_holding.cpp (the quarantine), cell_tailing.cpp (`coppice tail`), cell_owning.cpp (owned
-/// children), cell_postponing.cpp and cell_starvation.cpp (messages that wait), and
-/// cell_passes.cpp (the system list).
+/// children), cell_ending.cpp (requests during a stop), cell_cycles.cpp (cycles of asks),
+/// cell_reserve.cpp (bursts), cell_room.cpp, cell_postponing.cpp and cell_starvation.cpp (messages
+/// that wait), and cell_passes.cpp (the system list).
 namespace coppice::detail {
 
 inline constexpr std::uint32_t max_turns = 1'000;  // of an actor with interleaved events, at a time
@@ -141,6 +143,7 @@ struct extras {
   wait_shelves waits;  ///< beyond the cell's own list
   relation_set watchers, watching, links;
   exit_reason stop_reason;
+  exit_reason last_exit;  ///< see `cell::remember_exit`
   tick stop_until = 0;  ///< zero: no deadline
   tick asks_until = 0;  ///< see `cell::stop_after_asks`; zero: the stop does not wait for asks
   bool counts_lost_continuations = false;
@@ -150,7 +153,8 @@ struct extras {
   system_passes passes;
   std::shared_ptr<slot_token> slot_requests;
   node_queue interleaved;  ///< held events that may be handled while a turn waits
-  bool partitioned = false;  ///< the held events have been looked through for such
+  /// The held events have been looked through for such, or for those that delay a stop.
+  bool partitioned = false;
   bool was_start_refused = false;  ///< the last start, by the quarantine
   bool was_starting = false;  ///< when it began to wait for its children
   bool is_wait_timed = false;  ///< see `blocked`
@@ -160,6 +164,7 @@ struct extras {
   std::unique_ptr<cell_diagnostics> diagnostics;  ///< set before `has_diagnostics_`, and kept
   std::unique_ptr<ownership> owned;  ///< set before `cell::has_ownership`, and kept
   std::unique_ptr<postponed_messages> postponed;  ///< set before `cell::has_postponed`, and kept
+  std::unique_ptr<reserve_share> postponed_reserve;  ///< likewise
   std::unique_ptr<blocked_message> blocked;
 
   node* pop_interleaved() noexcept {
@@ -175,10 +180,29 @@ inline bool cell::is_owner() const noexcept {
 }
 
 /// A parent that learns of a child's end through a failed request must not find that child again.
-inline void cell::begin_closing() noexcept {
-  if (is_owned_ && !closing_ && ends_with_incarnation())
+inline void cell::mark_leaving() noexcept {
+  if (is_owned_ && ends_with_incarnation() && !is_leaving())
     marks_.fetch_or(leaves, std::memory_order_relaxed);
+}
+
+inline void cell::begin_closing() noexcept {
+  if (!closing_) mark_leaving();
   closing_ = true;
+  if (extras_) extras_->partitioned = false;
+}
+
+inline waiting* cell::find_wait(std::uint32_t seq) const noexcept {
+  waiting* w = extras_ ? extras_->waits.find(seq) : nullptr;
+  if (!w) w = waiting_;
+  while (w && w->seq != seq) w = w->next;
+  return w;
+}
+
+/// Null: `t` is null, or answers no request.
+inline const request* request_of(const turn* t) noexcept {
+  return t && t->envelope && t->envelope->type->kind == node_kind::request
+             ? static_cast<const request*>(t->envelope)
+             : nullptr;
 }
 
 inline std::uint32_t cell::open_turns() const noexcept { return turns_ ? turns_->open : 0; }
@@ -239,6 +263,16 @@ void cell::remove_messages(Take take) noexcept {
   const node_queue held = filter(held_first_);
   held_first_ = held.first;
   held_last_ = held.last;
+  settle_reserve();
+}
+
+/// Offers each postponed message and credit to `take`, which returns whether it owns it from now
+/// on.
+template <class Take>
+void cell::remove_postponed(Take take) noexcept {
+  if (!extras_ || !extras_->postponed) return;
+  extras_->postponed->remove_if(take);
+  extras_->postponed_reserve->settle(extras_->postponed->counted(), capacity_);
 }
 
 template <class Take>
@@ -246,6 +280,16 @@ void cell::remove_requests(Take take) noexcept {
   remove_messages([&](node* x, arrival_node* arrival, std::uint32_t ahead) {
     return x->type->kind == node_kind::request && take(static_cast<request*>(x), arrival, ahead);
   });
+}
+
+/// The same for all requests that wait, including postponed ones.
+template <class Take>
+void cell::remove_waiting_requests(Take take) noexcept {
+  const auto take_request = [&take](node* x) {
+    return x->type->kind == node_kind::request && take(static_cast<request*>(x));
+  };
+  remove_postponed(take_request);
+  remove_messages([&](node* x, const arrival_node*, std::uint32_t) { return take_request(x); });
 }
 
 /// A sender that follows its message, as a socket does, has only one in flight. Dropping that would

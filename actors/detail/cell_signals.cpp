@@ -107,30 +107,26 @@ void cell::on_control(control_node& c) {
     case control::suspend: suspended_ = true; break;
     case control::resume: suspended_ = false; break;
     case control::watch:
-      if (s == cell_state::ended) {
+      if (s == cell_state::ended || has_exited_before(c)) {
         auto* n = new notice_node<ended>(
-            {path(), number(), incarnation(),
-             exit_reason{exit_reason::kind::noproc, make_cause("the address had ended")}, true},
+            {path(), number(), incarnation() - (alive ? 1 : 0),
+             exit_seen_by(*c.from, "the address had ended"), s == cell_state::ended},
             c.incarnation);
         if (c.from->push(n) != lane::outcome::put) destroy(n);
-      } else {
-        more().watchers.add(c.from.get(), c.incarnation);
       }
+      if (s != cell_state::ended) more().watchers.add(c.from.get(), c.incarnation);
       break;
     case control::unwatch:
       if (extras_) extras_->watchers.erase(c.from.get());
       break;
     case control::link:
-      if (alive && c.from.get() != this) {
+      if (!alive || has_exited_before(c)) {
+        signal_end(c.from.get(),
+                   exit_seen_by(*c.from, "it was linked to an actor that does not run", path()),
+                   true);
+      } else if (c.from.get() != this) {
         auto& links = more().links;
         if (!links.contains(c.from.get())) links.add(c.from.get());
-      } else if (!alive) {
-        signal_end(c.from.get(),
-                   exit_reason{exit_reason::kind::noproc,
-                               make_cause("it was linked to an actor that does not "
-                                          "run",
-                                          path())},
-                   true);
       }
       break;
     case control::unlink:
@@ -237,12 +233,12 @@ void cell::watch(cell* other) {
           error{errc::limit,
                 "an actor watches at most 1000000 others; spread them over more actors", path()}};
     watching.add(other);
-    if (other->tell(control::watch, {}, this)) return;
+    if (tell_relation(*other, control::watch)) return;
   }
   auto* n = new notice_node<ended>(
       {other ? other->path() : std::string{}, other ? other->number() : 0,
        other ? other->incarnation() : 0,
-       exit_reason{exit_reason::kind::noproc, make_cause("the address had ended")}, true},
+       (other ? other : this)->exit_seen_by(*this, "the address had ended"), true},
       incarnation());
   if (push(n) != lane::outcome::put) destroy(n);
 }
@@ -261,11 +257,11 @@ void cell::link(cell* other) {
         errc::limit, "an actor is linked to at most 1000000 others; spread them over more actors",
         path()}};
   links.add(other);
-  if (other->tell(control::link, {}, this)) return;
+  if (tell_relation(*other, control::link)) return;
   auto* c = new control_node{control::signal};
   c->flag = true;
   c->from = cell_ptr{other};
-  c->reason = exit_reason{exit_reason::kind::noproc, make_cause("the address had ended")};
+  c->reason = other->exit_seen_by(*this, "the address had ended");
   if (!push_system(c)) destroy(c);
 }
 

@@ -157,6 +157,7 @@ dispatch_result cell::begin_turn(frame* root, node* envelope, void (*at_end)(tur
   turn& t = add_turn(root, turn_kind::event);
   t.envelope = envelope;
   t.finish = at_end;
+  t.is_late = stop_wanted_;
   if (message_scope::current) t.message = *message_scope::current;
   if (this_worker.mark) t.deadline = this_worker.mark->deadline_of(handled());
   in_hand_ = nullptr;
@@ -221,6 +222,8 @@ void cell::end_turn(turn& t) noexcept {
   frame::destroy(t.root);
   if (t.reply_sets) pending_replies::on_turn_end(t);
   if (t.envelope) destroy(t.envelope);
+  if (t.first_credit) [[unlikely]]
+    pass_credits(t, t.next);
   delete &t;
 }
 
@@ -248,6 +251,7 @@ void cell::leave_turns() noexcept {
       f = outer;
     }
     if (t->reply_sets) pending_replies::on_turn_end(*t);
+    if (t->first_credit) handle_later(t->first_credit);
     if (t->envelope) {
       t->envelope->next = more().envelopes;
       more().envelopes = t->envelope;
@@ -284,19 +288,6 @@ void cell::expect(waiting& w, tick until) {
 
 namespace {
 
-/// A caller has stopped waiting for `r` if a deadline between the two has passed, or if it has no
-/// wait left. The waits of an actor in another process are unknown.
-bool is_waiting_caller(const cell& who, const request& r) noexcept {
-  if (!r.held || (who.waits() == 0 && !who.type().proxy && !who.type().process)) return false;
-  tick until = r.until;
-  bool is_caller = r.asker() == &who;
-  for (const chain_link* l = r.chain; l && !is_caller; l = l->next) {
-    until = std::min(until, l->until);
-    is_caller = l->who.get() == &who;
-  }
-  return is_caller && until > who.now();
-}
-
 int length_of(const chain_link* chain) noexcept {
   int length = 0;
   for (; chain; chain = chain->next) ++length;
@@ -305,36 +296,13 @@ int length_of(const chain_link* chain) noexcept {
 
 }  // namespace
 
-bool cell::would_deadlock(cell* to, const event_type& event, std::string& chain) const {
-  if (state() == cell_state::starting && to == parent_.get() && !is_owned_) {
-    chain = to->path() + " starts " + path() + ", which asks it";
-    return true;
-  }
-  if (!turn_ || (to->type_->is_interleaved && to->type_->is_interleaved(&event))) return false;
-  const auto* r = turn_->envelope && turn_->envelope->type->kind == node_kind::request
-                      ? static_cast<const request*>(turn_->envelope)
-                      : nullptr;
-  if (to != this && !(r && is_waiting_caller(*to, *r))) return false;
-  chain = path() + " -> " + to->path();
-  if (to == this) return true;
-  std::string before;
-  const cell* asker = r->asker();
-  if (asker) before = asker->path() + " -> ";
-  if (!asker || to != asker)
-    for (const chain_link* l = r->chain; l; l = l->next) {
-      before = l->who->path() + " -> " + before;
-      if (l->who.get() == to) break;
-    }
-  chain = before + chain;
-  return true;
-}
-
 chain_link* chain_behind(const request& r) {
   if (length_of(r.chain) >= max_call_chain) return nullptr;
   auto* link = new chain_link;
   link->who = cell_ptr{r.asker()};
   link->next = r.chain;
   link->until = r.until;
+  link->seq = r.seq;
   if (link->next) link->next->references.fetch_add(1, std::memory_order_relaxed);
   return link;
 }
@@ -385,12 +353,7 @@ bool add_asker_to_chain(request* x, const cell& forwarder) {
   return false;
 }
 
-bool waits_for(const cell& who, const request& r) noexcept {
-  if (who.type().is_interleaved && who.type().is_interleaved(r.type->event)) return false;
-  return is_waiting_caller(who, r);
-}
-
-request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms) {
+request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms, bool* may_be_cycle) {
   const tick until = deadline_in(ms);
   if (++seq_ == 0) ++seq_;
   w.seq = x->seq = seq_;
@@ -412,9 +375,8 @@ request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms) {
   }
   if (turn_ || state() == cell_state::starting) [[unlikely]] {
     if (x->type->event) {
-      std::string chain;
-      if (would_deadlock(to, *x->type->event, chain)) {
-        answer_failed(x, errc::cycle, make_cause("a cycle of asks: " + chain, path()));
+      if (cause_ptr cycle = cycle_with(*to, *x->type->event, may_be_cycle)) {
+        answer_failed(x, errc::cycle, std::move(cycle));
         return nullptr;
       }
     }
@@ -423,9 +385,7 @@ request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms) {
       return nullptr;
     }
     x->held = turn_ != nullptr;
-    const node* envelope = turn_ ? turn_->envelope : nullptr;
-    if (envelope && envelope->type->kind == node_kind::request) {
-      const auto* r = static_cast<const request*>(envelope);
+    if (const request* const r = request_of(turn_)) {
       if (r->held && r->until > now() && !inherit_chain(*x, *r)) {
         refuse_long_chain(x, *this);
         return nullptr;
@@ -436,7 +396,12 @@ request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms) {
 }
 
 void cell::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
-  if (request* const ready = prepare_ask(to, x, w, ms)) to->ask(ready);
+  bool may_be_cycle = false;
+  request* const ready = prepare_ask(to, x, w, ms, &may_be_cycle);
+  if (!ready) return;
+  to->ask(ready);
+  if (may_be_cycle) [[unlikely]]
+    to->tell(control::refuse_cycles);
 }
 
 void cell::await_room(cell* to, waiting& w, std::int64_t ms) {
@@ -445,9 +410,7 @@ void cell::await_room(cell* to, waiting& w, std::int64_t ms) {
 }
 
 void cell::on_reply(request* r) {
-  waiting* w = extras_ ? extras_->waits.find(r->seq) : nullptr;
-  if (!w) w = waiting_;
-  while (w && w->seq != r->seq) w = w->next;
+  waiting* const w = find_wait(r->seq);
   if (!w) {  // too late, or nobody waits any more: the asker knows already
     destroy(r);
     return;

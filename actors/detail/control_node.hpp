@@ -29,7 +29,7 @@ enum class control : std::uint8_t {
   park,  ///< as `hold`, with `parked`
   clear,  ///< drop what came for incarnations that are over; the next start drops nothing more
   give_back,  ///< what waits will wait for long: who can ask others has its requests back
-  refuse_cycles,  ///< a group has passed on a request that this actor's own handler waits for
+  refuse_cycles,  ///< a request has arrived that this actor's own handler may be waiting for
   call,  ///< see posted_call.hpp
   tail,  ///< see actor_tail_private.hpp
   escalate,  ///< an owned child has used up its restarts
@@ -54,7 +54,8 @@ struct control_node : node {
 
   control what;
   report_kind report = report_kind::go_on;
-  /// start: drop the mailbox; stop and kill: the address ends too; signal: it came through a link
+  /// start: drop the mailbox; stop and kill: the address ends too; signal: it came through a link;
+  /// watch and link: the parent's handler has just spawned this child
   bool flag = false;
   std::uint32_t index = 0;
   std::uint32_t incarnation = 0;

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/loaded_binary_private.hpp>
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/runtime_copies_private.hpp>
 
 #include <unistd.h>
@@ -165,6 +166,7 @@ void overdue_work::run() {
 core::core(tick (*reader)() noexcept, std::uint64_t bytes, std::uint32_t asks) noexcept
     : clock(reader),
       failures(std::make_unique<failure_account>()),
+      reserve(std::make_unique<mailbox_reserve>(*this)),
       mailbox_bytes(bytes),
       pending_asks(asks),
       process(::getpid()),

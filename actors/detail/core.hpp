@@ -31,6 +31,7 @@ namespace coppice::detail {
 
 class execution_unit;
 class failure_account;
+class mailbox_reserve;
 class scheduler_base;
 
 /// What a thread runs at the moment, written by the thread, read by the watchdog.
@@ -259,6 +260,7 @@ struct core {
   health_board health;
   overload_log overloads;
   const std::unique_ptr<failure_account> failures;
+  const std::unique_ptr<mailbox_reserve> reserve;
   const std::shared_ptr<tracer> traces = std::make_shared<tracer>(*this);
   /// The milliseconds in which all workers were running an actor.
   std::atomic<tick> saturated_time{0};

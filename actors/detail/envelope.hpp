@@ -92,6 +92,8 @@ struct node_type {
   void (*on_dead_letter)(const node*, dead_letter_reason) noexcept = nullptr;
   /// Tells the sender that the message is postponed, and later that it is released. May be null.
   void (*on_postponed)(const node*, bool is_postponed) noexcept = nullptr;
+  /// The size of the envelope and of what its event owns, for the mailbox reserve. May be null.
+  std::size_t (*bytes)(const node*) noexcept = nullptr;
 
   bool counted() const noexcept { return kind <= node_kind::request; }
 };
@@ -152,6 +154,11 @@ struct event_node : traced_node, pool_allocated {
     return static_cast<const event_node*>(x)->weight.kib;
   }
 
+  static std::size_t bytes(const node* x) noexcept {
+    if constexpr (!can_weigh<E>()) return sizeof(event_node);
+    else return sizeof(event_node) + held_by(static_cast<const event_node*>(x)->value);
+  }
+
   static constexpr auto copier() -> node* (*)(const node*) {
     if constexpr (goes_to_all<E>() && std::is_copy_constructible_v<E>) return &copy;
     else return nullptr;
@@ -165,15 +172,22 @@ struct event_node : traced_node, pool_allocated {
 
   static constexpr node_type type_record = with_fingerprint(
       {&discard, &event_type_of<E>, node_kind::event, nullptr, can_weigh<E>() ? &kept : nullptr,
-       copier(), sent_on(), hasher_for<E, event_node>()});
+       copier(), sent_on(), hasher_for<E, event_node>(), 0, nullptr, nullptr, &bytes});
   E value;
   [[no_unique_address]] kept_weight<E> weight;
 };
 
 template <class E>
-constinit const node_type event_node<E>::as_sent_on{
-    &discard, &event_type_of<E>, node_kind::event, nullptr, can_weigh<E>() ? &kept : nullptr,
-    nullptr,  &as_sent_on};
+constinit const node_type event_node<E>::as_sent_on{.destroy = &discard,
+                                                    .event = &event_type_of<E>,
+                                                    .kind = node_kind::event,
+                                                    .weight = can_weigh<E>() ? &kept : nullptr,
+                                                    .sent_on = &as_sent_on,
+                                                    .bytes = &bytes};
+
+/// Whether the program has code that postpones this event. It is set before `main`.
+template <class E>
+inline constinit std::atomic<bool> is_postponable{false};
 
 /// An end notice or exit message: it does not count against capacity, and only the incarnation
 /// it was meant for sees it.
@@ -256,6 +270,7 @@ struct chain_link {
   chain_link* next = nullptr;
   /// From then on neither `who` nor the callers behind it wait for this request.
   tick until = 0;
+  std::uint32_t seq = 0;  ///< of the request that `who` has made; zero: it is unknown
 
   static void release(chain_link* x) noexcept {
     while (x && x->references.fetch_sub(1, std::memory_order_acq_rel) == 1)

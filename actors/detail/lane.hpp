@@ -28,7 +28,8 @@ struct node {
 /// - The thread that clears `parked` or `suspended` is told so, and it alone schedules the actor.
 /// - After `park()` or `suspend()` has returned true the consumer touches nothing of the actor.
 /// - `count` is the number of counted nodes not yet taken; `held_` that of those taken but not
-///   yet handled: written by the consumer alone, by a plain store.
+///   yet handled: written by the consumer alone, by a plain store. Beyond its 16 bits, `count`
+///   stays at `saturated`, and the consumer counts the nodes that it takes.
 /// - `park` and `take` form a release/acquire chain: what one consumer did is seen by the next.
 /// - The limit is soft by the consumer's batch: while it takes, before it publishes what it holds,
 ///   pushers may fill the lane once more, so that up to twice the limit is there for a moment.
@@ -72,6 +73,9 @@ class lane {
     return push_chain<true>(x, x, true, limit);
   }
 
+  /// The same for a counted `x`, without a limit.
+  outcome push_unlimited(node* x) noexcept;
+
   /// Says that the system list has something. True: the caller must schedule the actor.
   bool signal() noexcept {
     std::uint64_t seen = word_.load(std::memory_order_relaxed);
@@ -102,6 +106,8 @@ class lane {
     held_.store(
         held_.load(std::memory_order_relaxed) + static_cast<std::uint32_t>(seen >> count_shift),
         std::memory_order_relaxed);
+    if (seen >> count_shift == saturated) [[unlikely]]
+      count_exactly(head(seen));
     return head(seen);
   }
 
@@ -150,6 +156,11 @@ class lane {
            held_.load(std::memory_order_relaxed);
   }
 
+  /// Any thread: `depth` may be too low, until the consumer takes the nodes.
+  bool is_saturated() const noexcept {
+    return word_.load(std::memory_order_acquire) >> count_shift == saturated;
+  }
+
   /// Any thread: nobody runs the actor, and nothing waits for it.
   bool is_parked() const noexcept { return word_.load(std::memory_order_acquire) & parked; }
 
@@ -172,7 +183,7 @@ class lane {
                                  restarting_bit = 16, closed = 32, flag_bits = 63;
   static constexpr std::uint64_t refusing = stopped_bit | restarting_bit | closed;
   static constexpr int count_shift = 48;
-  static constexpr std::uint64_t one = std::uint64_t{1} << count_shift;
+  static constexpr std::uint64_t one = std::uint64_t{1} << count_shift, saturated = 0xffff;
   static constexpr std::uint64_t count_bits = ~(one - 1);
   static constexpr std::uint64_t head_bits = (one - 1) & ~flag_bits;
 
@@ -204,6 +215,7 @@ class lane {
                                           std::memory_order_relaxed));
     return seen & parked ? outcome::wake : outcome::put;
   }
+  void count_exactly(const node* taken) noexcept;
   /// Returns the word after the pause.
   std::uint64_t back_off() const noexcept;
   static outcome refusal(std::uint64_t word) noexcept {
@@ -226,14 +238,14 @@ class lane {
 /// the consumer takes all; it ends once, and then refuses.
 class system_list {
  public:
-  /// False: the actor has ended; the caller keeps `x`.
+  /// False: the actor has ended, and all that it did is visible; the caller keeps `x`.
   bool push(node* x) noexcept {
-    node* seen = head_.load(std::memory_order_relaxed);
+    node* seen = head_.load(std::memory_order_acquire);
     do {
       if (seen == ended()) return false;
       x->next = seen;
     } while (!head_.compare_exchange_weak(seen, x, std::memory_order_acq_rel,
-                                          std::memory_order_relaxed));
+                                          std::memory_order_acquire));
     return true;
   }
 

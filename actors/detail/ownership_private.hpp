@@ -2,9 +2,11 @@
 #pragma once
 
 #include <coppice/actors/detail/cell.hpp>
+#include <coppice/actors/detail/workload_private.hpp>
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 
 namespace coppice::detail {
 
@@ -32,15 +34,20 @@ class ownership {
   /// The unanswered requests that the owner has delegated to its descendants.
   std::atomic<std::uint32_t> delegated{0};
   std::atomic<tick> last_delegated_at{0};  ///< or when one was last answered
+  /// Shared by all owners below one actor of a group, and constant. Null outside groups.
+  std::shared_ptr<busy_descendants> busy;
+  std::atomic<std::uint64_t> last_spawned{0};  ///< that child's `cell::number`
+  /// Only for the owner: its `handled` at the last spawn, and the first child of that handler.
+  std::uint64_t spawning_message = 0, first_of_handler = 0;
 };
 
 /// Whether `x`, which may be null, is a descendant of `owner`.
 bool is_owned_by(const cell* x, const cell& owner) noexcept;
 /// Whether a descendant of `owner` cannot finish its turn, and hence stop, until `x` is answered.
 bool blocks_descendant(const node& x, const cell& owner) noexcept;
-/// Whether stopping an owner would fail requests that it has delegated. A group then leaves it
-/// running, until they make no progress for its `shutdown` time. A momentary answer.
-bool has_delegated_work(const cell& owner) noexcept;
+/// Whether `actor` cannot stop until `x` is answered: a descendant waits for it, or a turn of the
+/// actor does that could interleave it. A group must not hold such a request for a successor.
+bool is_callback(const node& x, const cell& actor) noexcept;
 
 /// The nearest of `x` and its ancestors that is not an owned child. Owned children can be countless
 /// and have any names, so their failures and metrics are attributed to it. Also for signal

@@ -12,8 +12,16 @@
 
 namespace coppice::detail {
 
+/// Whether `x` is a request or a credit whose deadline has passed. The runtime's credits have none.
+inline bool is_expired(const node& x, tick now) noexcept {
+  if (x.type->kind != node_kind::request && x.type->kind != node_kind::credit) return false;
+  const tick until = static_cast<const request&>(x).until;
+  return until <= now && (until != 0 || x.type->kind == node_kind::request);
+}
+
 /// The messages that one actor has postponed, in one list for each type, so that a switch reads no
-/// message. Pure: time is passed in. The owner must take all messages out again.
+/// message, and the credits that wait for them. Pure: time is passed in. The owner must take all
+/// messages out again.
 class postponed_messages {
  public:
   /// Any thread. It includes cancelled timers until the next `remove_if`.
@@ -27,7 +35,8 @@ class postponed_messages {
   tick first_deadline() const noexcept { return first_deadline_; }
   /// Whether a type is postponed, or a released message waits.
   bool is_active() const noexcept {
-    return std::ranges::any_of(types_, [](const of_type& t) { return t.is_on || !t.all.empty(); });
+    return !credits_.empty() ||
+           std::ranges::any_of(types_, [](const of_type& t) { return t.is_on || !t.all.empty(); });
   }
   /// `event` may be null.
   bool is_on(const event_type* event) const noexcept {
@@ -46,13 +55,23 @@ class postponed_messages {
   /// Requires `is_on(&event)`.
   void add(node* x, const event_type& event) {
     types_[index_of(&event)].all.push_back({x, next_number_++});
-    count(*x, 1);
+    count(x->type->counted(), weight_of(*x), 1);
+    note_deadline(*x);
+  }
+  /// A credit is released once all earlier events and requests are gone.
+  void add_credit(node* x) {
+    credits_.push_back({x, next_number_++});
     note_deadline(*x);
   }
 
   /// Takes the oldest released message of a type for which `may_run(type)`. Null: there is none.
   template <class Filter>
   node* take_released(Filter may_run) noexcept {
+    if (!credits_.empty() && !has_counted_before(credits_.front().number)) {
+      node* const credit = credits_.front().message;
+      credits_.pop_front();
+      return credit;
+    }
     std::list<entry>* oldest = nullptr;
     for (of_type& t : types_)
       if (!t.is_on && !t.all.empty() && may_run(*t.event) &&
@@ -61,7 +80,7 @@ class postponed_messages {
     if (!oldest) return nullptr;
     node* const x = oldest->front().message;
     oldest->pop_front();
-    count(*x, -1);
+    count(x->type->counted(), weight_of(*x), -1);
     return x;
   }
   /// The type of any released message. Null: there is none.
@@ -71,20 +90,24 @@ class postponed_messages {
     return nullptr;
   }
 
-  /// Takes out the messages for which `is_over(message)`, and passes them to `dispose`.
-  template <class Filter, class Dispose>
-  void remove_if(Filter is_over, Dispose dispose) noexcept {
+  /// Offers each message and credit to `take`, which returns whether it owns it from now on.
+  template <class Take>
+  void remove_if(Take take) noexcept {
     first_deadline_ = 0;
+    const auto is_taken = [&](const entry& e) {
+      if (take(e.message)) return true;
+      note_deadline(*e.message);
+      return false;
+    };
     for (of_type& t : types_)
       t.all.remove_if([&](const entry& e) {
-        if (!is_over(*e.message)) {
-          note_deadline(*e.message);
-          return false;
-        }
-        count(*e.message, -1);
-        dispose(e.message);
+        const bool is_counted = e.message->type->counted();
+        const std::uint32_t weight = weight_of(*e.message);
+        if (!is_taken(e)) return false;
+        count(is_counted, weight, -1);
         return true;
       });
+    credits_.remove_if(is_taken);
   }
 
   tick sweep_at = 0;  ///< when the owner looks for expired requests; zero: it does not
@@ -105,18 +128,27 @@ class postponed_messages {
     while (index < types_.size() && !is_same_event(event, *types_[index].event)) ++index;
     return index;
   }
-  void count(const node& x, int change) noexcept {
+  bool has_counted_before(std::uint64_t number) const noexcept {
+    return counted() > 0 && std::ranges::any_of(types_, [number](const of_type& t) {
+             const auto first = std::ranges::find_if(t.all, [number](const entry& e) {
+               return e.number > number || e.message->type->counted();
+             });
+             return first != t.all.end() && first->number < number;
+           });
+  }
+  void count(bool is_counted, std::uint32_t weight, int change) noexcept {
     size_.store(size() + static_cast<std::uint32_t>(change), std::memory_order_relaxed);
-    if (!x.type->counted()) uncounted_ += static_cast<std::size_t>(change);
-    kib_ += static_cast<std::uint64_t>(change) * weight_of(x);
+    if (!is_counted) uncounted_ += static_cast<std::size_t>(change);
+    kib_ += static_cast<std::uint64_t>(change) * weight;
   }
   void note_deadline(const node& x) noexcept {
-    if (x.type->kind != node_kind::request) return;
+    if (x.type->kind != node_kind::request && x.type->kind != node_kind::credit) return;
     const tick until = static_cast<const request&>(x).until;
     if (first_deadline_ == 0 || until < first_deadline_) first_deadline_ = until;
   }
 
   std::vector<of_type> types_;
+  std::list<entry> credits_;
   std::atomic<std::uint32_t> size_{0};
   std::size_t uncounted_ = 0;
   std::uint64_t kib_ = 0, next_number_ = 0;

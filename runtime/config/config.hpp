@@ -170,6 +170,7 @@ struct actors_config {
   std::uint32_t own_threads = system_options{}.own_threads;
   std::uint32_t pending_asks = system_options{}.pending_asks;
   std::uint64_t mailbox_bytes = system_options{}.mailbox_bytes;
+  std::uint64_t mailbox_reserve_bytes = system_options{}.mailbox_reserve_bytes;
 
   bool operator==(const actors_config&) const = default;
 };

@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/actor_tail_private.hpp>
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
@@ -255,6 +256,12 @@ std::vector<metric> api_view::metrics() {
     letters.samples.push_back({{{"reason", std::string{name(static_cast<dead_letter_reason>(i))}}},
                                static_cast<double>(m.dead_letters[i])});
   all.push_back(std::move(letters));
+  const detail::mailbox_reserve& reserve = *detail::core_of(*of_.home).reserve;
+  all.push_back(gauge("coppice_mailbox_reserve_used_bytes",
+                      "Memory of the messages that wait beyond the capacity of their mailboxes.",
+                      static_cast<double>(reserve.used())));
+  all.push_back(gauge("coppice_mailbox_reserve_limit_bytes", "The size of the mailbox reserve.",
+                      static_cast<double>(reserve.limit())));
 
   http::append(traffic_counters, of_.nodes->traffic(), all);
   metric opinions{"coppice_member_opinion", "1 for the status that this node assigns to each peer.",

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/node/memory_monitor_private.hpp>
 
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/actors/detail/pool.hpp>
 #include <coppice/runtime/base/buffer_budget_private.hpp>
@@ -79,6 +80,7 @@ std::optional<std::uint64_t> memory_monitor::used_of(std::uint64_t limit) {
 }
 
 std::chrono::milliseconds memory_monitor::step() {
+  if (home_.reserve->has_large_burst_ended()) is_trim_due_ = true;  // the pool keeps its envelopes
   if (is_trim_due_) return_free_memory();
   const clock::time_point now = clock::now();
   const bool is_scan_due = now >= next_scan_;
@@ -118,7 +120,10 @@ memory_rules::verdict memory_monitor::measure(bool is_otherwise_ready) {
   memory_rules::verdict next = rules_.decide(reading, now);
   if (home_.memory != next.pressure) home_.memory = next.pressure;  // workers read its cache line
   has_been_ready_ = next.has_been_ready;
-  if (next.usage.limit != usage_.limit) store::limit_page_caches(next.usage.limit / 8);
+  if (next.usage.limit != usage_.limit) {
+    store::limit_page_caches(next.usage.limit / 8);
+    home_.reserve->on_memory_limit(next.usage.limit);
+  }
   buffers_->on_reading(next.usage.limit, next.usage.used);
   if (next.reclaims) {
     home_.reclaimers.run();

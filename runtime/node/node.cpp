@@ -63,6 +63,7 @@ node::implementation::implementation(node_options given, children::builder to_bu
   actors.own_threads = options.own_threads;
   actors.pending_asks = options.pending_asks;
   actors.mailbox_bytes = options.mailbox_bytes;
+  actors.mailbox_reserve_bytes = options.mailbox_reserve_bytes;
   actors.watch = &log;
   log.when_stuck = [this](const std::string& path) {
     std::lock_guard lock{stuck_guard};

@@ -101,6 +101,8 @@ struct node_options {
   /// Handles fatal signals and `std::terminate` while the node exists, so that a crash is reported
   /// and its message is quarantined. A `program` always does so.
   bool crash_reports = false;
+  /// See `system_options`, and `mailbox_bytes` above for the cluster file.
+  std::uint64_t mailbox_reserve_bytes = system_options{}.mailbox_reserve_bytes;
 };
 
 /// Counted since the node's start.

@@ -15,6 +15,8 @@ node_options with_file_settings(node_options options) {
   apply(options.own_threads, defaults.own_threads, actors.own_threads);
   apply(options.pending_asks, defaults.pending_asks, actors.pending_asks);
   apply(options.mailbox_bytes, defaults.mailbox_bytes, actors.mailbox_bytes);
+  apply(options.mailbox_reserve_bytes, defaults.mailbox_reserve_bytes,
+        actors.mailbox_reserve_bytes);
   const log_config& log = options.config->log;
   if (!options.log.keeps_level)
     apply(options.log.level, defaults.log.level, static_cast<log_level>(log.level));

@@ -64,11 +64,11 @@ bool keyed_group::departures::is_finished(cell& actor, departure& d, F advance_w
 bool keyed_group::departures::has_finished_mailbox(const entry& e, departure& d) const {
   cell& actor = *e.actor;
   if (d.stop_by == 0) d.stop_by = actor.now() + actor.shutdown_ms();
-  if (has_delegated_work(actor)) return false;
+  if (workload_of(actor).has_delegated) return false;
   if (actor.now() >= d.stop_by) return true;
   const bool is_running = actor.state() == cell_state::running;
   // One that waits for its lease must not get it any more.
-  if (!actor.is_durable()) return !is_running || actor.depth() == 0;
+  if (!actor.is_durable()) return !is_running || d.drain.is_finished(actor);
   if (group_.limits_.alone && is_running && actor.depth() > 0) return false;
   // The next owner may already write the record, so a commit can take several incarnations.
   return is_finished(actor, d, [&actor](accepted_work& work) {
@@ -78,17 +78,24 @@ bool keyed_group::departures::has_finished_mailbox(const entry& e, departure& d)
 
 bool keyed_group::departures::has_finished_work(const entry& e, departure& d) const {
   cell& actor = *e.actor;
-  const bool has_nothing_to_do = group_.is_idle(e) && actor.postponed_count() == 0;
+  const workload left = workload_of(actor);
+  const bool is_idle = group_.is_itself_idle(e) && !left.is_busy();
+  const bool has_nothing_to_do = is_idle && !left.has_postponed();
   if (has_nothing_to_do && !actor.has_timers()) return true;
   if (!is_finished(actor, d, [&actor](accepted_work& work) { actor.follow(work); })) return false;
+  if (!d.descendants.is_finished(actor)) return false;
   const tick now = actor.now();
   // A request in a reply slot may be answered by any later work.
   const bool owes_reply =
       has_requests_to_finish(e, d) || (now < e.replies_due && d.last_requests.use_count() > 1);
   if (has_nothing_to_do && !owes_reply) return true;
   if (d.stop_by == 0) d.stop_by = now + actor.shutdown_ms();
-  if (now < d.stop_by || (owes_reply && !group_.is_idle(e)) || has_delegated_work(actor))
-    return false;
+  if (now < d.stop_by || (owes_reply && !is_idle) || left.has_delegated) return false;
+  // The actor may have answered late requests, and have left their work to its descendants.
+  if (d.late_requests && !std::exchange(d.has_followed_late_work, true)) {
+    d.descendants.extend();
+    if (!d.descendants.is_finished(actor)) return false;
+  }
   incarnation_ref{actor}.post([&actor] {
     if (actor.has_turns()) actor.stop(exit_reason::shutdown(), actor.now() + last_handler_ms, true);
   });
@@ -111,17 +118,19 @@ std::vector<std::string_view> keyed_group::departures::keys() const {
   return all;
 }
 
-bool keyed_group::departures::accepts_late_request(const std::string& key) const {
+bool keyed_group::departures::accepts_late_request(const std::string& key, const node& x) const {
   const departure& d = all_.at(key);
   const auto found = group_.all_.find(key);
   if (found == group_.all_.end() || found->second.leaving) return false;
   const entry& e = found->second;
-  if (has_ended(e) || (is_overdue(d) && !has_requests_to_finish(e, d))) return false;
+  if (has_ended(e)) return false;
+  if (blocks_descendant(x, *e.actor)) return true;
+  if (is_overdue(d) && !has_requests_to_finish(e, d)) return false;
   if (const tick end = context_of(*group_.cell_).late_requests_until;
       end != 0 && group_.cell_->now() >= end)
     return false;
   return e.actor->type().is_interleaved ||
-         (d.work ? d.work->now >= accepted_work::stage::continuations : group_.is_idle(e));
+         (d.work ? d.work->now >= accepted_work::stage::continuations : group_.is_itself_idle(e));
 }
 
 void keyed_group::departures::add_late_request(const std::string& key, request& x) {

@@ -2,6 +2,8 @@
 #pragma once
 
 #include <coppice/actors/detail/accepted_work_private.hpp>
+#include <coppice/actors/detail/descendant_work_private.hpp>
+#include <coppice/actors/detail/workload_private.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 
 #include <map>
@@ -36,7 +38,7 @@ class keyed_group::departures {
   bool contains(const std::string& key) const { return all_.contains(key); }
   std::vector<std::string_view> keys() const;
   /// An actor that only waits for others still takes requests, because they may call it back.
-  bool accepts_late_request(const std::string& key) const;
+  bool accepts_late_request(const std::string& key, const node& x) const;
   void add_late_request(const std::string& key, request& x);
 
  private:
@@ -48,6 +50,9 @@ class keyed_group::departures {
     /// Accepted after `stop_by`. They delay the stop, but let no further requests in.
     std::shared_ptr<const void> last_requests{};
     bool is_stopped = false;
+    bool has_followed_late_work = false;
+    descendant_work descendants{};
+    mailbox_drain drain{};  ///< only for an always-on actor
   };
 
   template <class F>

@@ -54,7 +54,7 @@ bool keyed_group::router::accepts(const std::string& key, const node& x) {
     return rules().knows_hosts() && !rules().is_foreign(key, now());
   const call_mark* const mark = is_request ? static_cast<const request&>(x).mark() : nullptr;
   if (mark && mark->is_offer)
-    return departures_.contains(key) ? departures_.accepts_late_request(key) : has_actor(key);
+    return departures_.contains(key) ? departures_.accepts_late_request(key, x) : has_actor(key);
   if (!rules().hands_over()) return !is_request || !leaving_;
   if (group_.limits_.alone) {
     const singleton_claim claim = rules().state().claim;
@@ -69,7 +69,7 @@ bool keyed_group::router::accepts(const std::string& key, const node& x) {
   // The sender may route by an earlier view, or may be unable to reach the owner.
   if (!rules().may_release() || (!leaving_ && !rules().is_agreed())) return true;
   if (departures_.contains(key))
-    return is_request ? departures_.accepts_late_request(key) : has_actor(key);
+    return is_request ? departures_.accepts_late_request(key, x) : has_actor(key);
   return has_actor(key) || !rules().is_foreign(key, now());
 }
 

@@ -90,7 +90,7 @@ bool keyed_group::router::has_messages_to_finish() const {
 
 // ---- incoming events ----------------------------------------------------------------------------
 
-void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
+void keyed_group::router::take(std::string&& key, node* x, bool sent_on, bool may_be_postponed) {
   const bool asks = x->type->kind == node_kind::request;
   if (asks && wrong_store_)
     return refuse(static_cast<request*>(x), errc::unreachable,
@@ -102,7 +102,7 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
     return discard(x, dead_letter_reason::stopped, *group_.cell_);
   }
   if (sent_on) accept(std::move(key), x);
-  else if (asks) take_request(std::move(key), static_cast<request*>(x));
+  else if (asks) take_request(std::move(key), static_cast<request*>(x), may_be_postponed);
   else take_event(std::move(key), x);
 }
 
@@ -114,7 +114,8 @@ void keyed_group::router::take_event(std::string&& key, node* x) {
       if (to.node == placement::here) return group_.serve(std::move(key), x);
       return forward_event(key, x, to.node);
     }
-  if (held_events_ >= max_held_events || !budget_.fits(weight_of(*x)))
+  if (!budget_.fits(weight_of(*x)) ||
+      (held_events_ >= max_held_events && !held_reserve_.admits(*group_.cell_->home().reserve, *x)))
     return discard(x, dead_letter_reason::overflow, *group_.cell_);
   waiting_message held{{}, x, now(), budget_.take(weight_of(*x))};
   held.call = std::make_shared<pending_ask>(pending_, std::move(key), ++order_, context_.node);
@@ -135,16 +136,17 @@ void keyed_group::router::deliver(cell& to, node* x) const {
   else to.send(x);
 }
 
-void keyed_group::router::take_request(std::string&& key, request* x) {
+void keyed_group::router::take_request(std::string&& key, request* x, bool may_be_postponed) {
   // Durable groups number local requests too, so that a late one cannot follow a newer one.
-  const bool tracked = durable_ || group_.limits_.alone;  // requests follow a singleton that moves
+  // Requests follow a singleton that moves, and so do postponed ones a key.
+  const bool tracked = durable_ || group_.limits_.alone || may_be_postponed;
   if (!tracked)
     if (const auto to = rules().route(key, now());
         to.what == route_kind::send && to.node == placement::here && !pending_->has(key))
       return group_.serve(std::move(key), x);
   // A key moves only when its actor's children have finished, so they must not wait for the move.
   if (const auto local = durable_ || !x->held ? group_.all_.end() : group_.all_.find(key);
-      local != group_.all_.end() && blocks_descendant(*x, *local->second.actor))
+      local != group_.all_.end() && is_callback(*x, *local->second.actor))
     return group_.serve(std::move(key), x);
   if (!add_asker_to_chain(x, *group_.cell_)) return;
   routed_request ask{x};
@@ -207,7 +209,7 @@ bool keyed_group::router::send_to_old_actor(waiting_message& x, bool overtakes_e
       rules().route(key, now()).what != route_kind::moving)
     return false;
   if (departures_.contains(key))
-    return departures_.accepts_late_request(key) && forward(x, placement::here, true);
+    return departures_.accepts_late_request(key, *x.what) && forward(x, placement::here, true);
   const auto keeper = rules().keeper_of(key);
   if (!keeper || !forward(x, *keeper, true)) return false;
   offered_[key] = x.call;
@@ -286,7 +288,7 @@ bool keyed_group::router::serve_event(waiting_message& x, bool is_blocked) {
     return false;
   else forward_event(x.call->key(), x.event, to.node);
   --x.call->waiting();
-  --held_events_;
+  held_reserve_.settle(--held_events_, max_held_events);
   return true;
 }
 

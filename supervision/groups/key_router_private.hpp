@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/wait_budget.hpp>
 #include <coppice/supervision/groups/departures_private.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
@@ -25,7 +26,7 @@ class keyed_group::router final : placement_shell::owner {
   router(keyed_group& of, bool runs_here, bool durable);
   ~router() override;
 
-  void take(std::string&& key, node* x, bool sent_on);
+  void take(std::string&& key, node* x, bool sent_on, bool may_be_postponed);
   void came_back(routed_request&& x, std::size_t from_place);
   /// Retries the waiting messages.
   void serve();
@@ -66,7 +67,7 @@ class keyed_group::router final : placement_shell::owner {
   bool is_refusing() const { return hold_ == group_hold::held_back && !rules().has_successor(); }
 
   void take_event(std::string&& key, node* x);
-  void take_request(std::string&& key, request* x);
+  void take_request(std::string&& key, request* x, bool may_be_postponed);
   bool send(routed_request& x);
   bool forward(routed_request& x, std::uint32_t to, bool is_offer = false);
   void forward_event(const std::string& key, node* x, std::uint32_t to);
@@ -113,6 +114,7 @@ class keyed_group::router final : placement_shell::owner {
   /// By key, the last request that was offered to an old actor. It may still be refused.
   std::map<std::string, std::weak_ptr<pending_ask>> offered_;
   std::size_t held_events_ = 0;  ///< the one-way messages in `waiting_`
+  reserve_share held_reserve_;
   bool awaits_reply_ = false;  ///< a message waits behind a request in flight
   wait_budget budget_{*group_.cell_};
   tick next_deadline_ = 0;  ///< the earliest in `waiting_`

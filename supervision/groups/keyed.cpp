@@ -6,6 +6,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/hex_private.hpp>
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/memory_pressure.hpp>
 #include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
@@ -37,15 +38,6 @@ std::string id_of(const std::string& key) {
   return id;
 }
 
-/// Whether `x` would exceed the limits of the actor's mailbox, for which these are buffered.
-bool is_buffer_full(const std::vector<node*>& buffered, const node& x, const cell& actor) noexcept {
-  if (buffered.size() == max_buffered_events) return true;
-  if (weight_of(x) == 0) return false;
-  std::uint64_t kib = 0;
-  for (const node* const each : buffered) kib += weight_of(*each);
-  return kib > 0 && kib + weight_of(x) > actor.mailbox_kib();
-}
-
 bool is_number_below(const std::string& key, std::uint32_t end) noexcept {
   const std::uint64_t number = number_in(key);
   return key == "0" || (number > 0 && number < end);
@@ -68,14 +60,8 @@ bool has_recent_state(const cell& group, const cell& actor, tick asked_at) {
          group.now() - asked_at < recent_ms;
 }
 
-/// Whether an actor is in use although it is idle: passivation would end its children, or drop its
-/// postponed messages.
-bool has_dependents(const cell& actor) noexcept {
-  return actor.owned_count() > 0 || actor.postponed_count() > 0;
-}
-bool has_background_work(const cell& actor) noexcept {
-  return actor.has_timers() || has_dependents(actor);
-}
+/// How long after its last message an actor is kept for its postponed one-way messages.
+constexpr tick max_postponing_ms = 3'600'000;
 
 }  // namespace
 
@@ -104,7 +90,8 @@ keyed_group::~keyed_group() {
   cell_->home().reclaimers.remove(this);
   alarm_.forget();
   for (auto& [key, e] : all_)
-    for (node* x : e.buffered) refuse(x, errc::stopped, "the group ended while the event waited");
+    for (node* x : take_buffered(e))
+      refuse(x, errc::stopped, "the group ended while the event waited");
 }
 
 void keyed_group::refuse(node* x, errc code, std::string why, std::uint8_t kind) const {
@@ -118,7 +105,7 @@ void keyed_group::refuse(node* x, errc code, std::string why, std::uint8_t kind)
   destroy(x);
 }
 
-dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
+dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on, bool may_be_postponed) {
   if (x->type->kind == node_kind::request) {
     cell_->detach_in_hand();
     static_cast<request*>(x)->stage = request_stage::waiting;
@@ -135,7 +122,7 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
            "the queue's node and the consumer's node run builds in which the event has different "
            "keys; the message waits until they agree");
   else if (!router_) serve(std::move(key), x);
-  else router_->take(std::move(key), x, sent_on);
+  else router_->take(std::move(key), x, sent_on, may_be_postponed);
   return dispatch_result::kept;
 }
 
@@ -157,19 +144,37 @@ void keyed_group::serve(std::string&& key, node* x) {
       e->asked_at = now;
       by_age_.splice(by_age_.end(), by_age_, e->place);
     }
-    if (!e->leaving) return give(*e, x);
-    if (blocks_descendant(*x, *e->actor))
-      return refuse(x, errc::cycle, "the key's actor is ending, and waits for the child that asks");
-    if (is_buffer_full(e->buffered, *x, *e->actor))
-      return refuse(x, errc::overloaded,
-                    std::to_string(e->buffered.size()) +
-                        " events are already waiting for an actor that is being passivated");
-    e->buffered.push_back(x);
+    e->used_at = e->asked_at;
+    if (!e->leaving || is_callback(*x, *e->actor)) give(*e, x);
+    else buffer(*e, x);
   } else {
     refuse(x, errc::limit,
            "the group has " + std::to_string(limits_.most) +
-               " actors, the limit set by `capacity` (`most`), and all of them are busy");
+               " actors, the limit set by `capacity` (`most`), and all of them are busy; raise "
+               "the limit, or let the actors stop their children when they no longer need them");
   }
+}
+
+/// The buffer has the limits of the mailbox for which it is meant.
+void keyed_group::buffer(entry& e, node* x) const {
+  const std::uint32_t kib = weight_of(*x);
+  const bool is_heavy =
+      kib > 0 && e.buffered_kib > 0 && std::uint64_t{e.buffered_kib} + kib > e.actor->mailbox_kib();
+  if (is_heavy || (e.buffered.size() >= max_buffered_events &&
+                   !(x->type->kind == node_kind::event && e.actor->has_elastic_mailbox() &&
+                     cell_->home().reserve->admits(&e.buffered, *x))))
+    return refuse(x, errc::overloaded,
+                  std::to_string(e.buffered.size()) +
+                      " events are already waiting for an actor that is being passivated");
+  e.buffered_kib += kib;
+  e.buffered.push_back(x);
+}
+
+std::vector<node*> keyed_group::take_buffered(entry& e) const {
+  if (e.buffered.size() > max_buffered_events)
+    cell_->home().reserve->settle(&e.buffered, 0, max_buffered_events);
+  e.buffered_kib = 0;
+  return std::exchange(e.buffered, {});
 }
 
 bool keyed_group::is_stalled(const std::string& key) const {
@@ -258,13 +263,39 @@ void keyed_group::start_keyed(const std::string& key, const actor_type& type, fa
 
 /// A parked actor is idle too, unless messages wait for the end of its quarantine. One that waits
 /// for its restart may have events to replay.
-bool keyed_group::is_idle(const entry& e) const {
+bool keyed_group::is_itself_idle(const entry& e) const {
   if (e.leaving) return false;
   const cell& child = *e.actor;
   if (child.state() == cell_state::down)
     return supervises(e) && is_parked(e.index) && child.depth() == 0;
-  return child.state() == cell_state::running && child.is_idle() && child.waits() == 0 &&
-         !has_delegated_work(child);
+  return child.state() == cell_state::running && !activity_of(child).is_busy();
+}
+
+bool keyed_group::is_idle(const entry& e) const {
+  return is_itself_idle(e) && !workload_of(*e.actor).is_busy();
+}
+
+/// Children that never rest must not fill a group for good.
+bool keyed_group::may_evict(const entry& e) const {
+  if (!is_itself_idle(e) || keeps_postponed(e)) return false;
+  const workload work = workload_of(*e.actor);
+  return !work.is_busy() || (!work.own.is_busy() && !work.has_messages() && !work.has_delegated &&
+                             cell_->now() - e.used_at >= accepted_work::background_handler_ms);
+}
+
+bool keyed_group::keeps_postponed(const entry& e) const {
+  return cell_->now() < std::max(e.used_at + max_postponing_ms, e.replies_due) &&
+         workload_of(*e.actor).has_postponed();
+}
+
+/// Whether an actor is in use although it is idle: passivation would end its children, or drop its
+/// postponed messages.
+bool keyed_group::has_dependents(const entry& e) const {
+  return e.actor->owned_count() > 0 || keeps_postponed(e);
+}
+
+bool keyed_group::has_background_work(const entry& e) const {
+  return e.actor->has_timers() || has_dependents(e);
 }
 
 /// Whether the actor has exited or was stopped, other than by passivation.
@@ -296,9 +327,7 @@ bool keyed_group::passivate_oldest(bool spares_timers) {
       --may_skip;
       --looked_at;
     }
-    if (!is_idle(e) || e.actor->postponed_count() > 0 ||
-        (spares_timers && has_background_work(*e.actor)))
-      continue;
+    if (!may_evict(e) || (spares_timers && has_background_work(e))) continue;
     leave(e);
     return true;
   }
@@ -318,7 +347,7 @@ bool keyed_group::has_memory_for(const std::string& key, const node& x) {
   for (int looked_at = 0; at != by_age_.end() && looked_at < most_looked_at; ++looked_at, ++at) {
     const entry& e = **at;
     if (has_recent_state(*cell_, *e.actor, e.asked_at)) return false;
-    if (has_ended(e) || (is_idle(e) && !has_background_work(*e.actor))) break;
+    if (has_ended(e) || (is_idle(e) && !has_background_work(e))) break;
   }
   return passivate_oldest(true);
 }
@@ -336,7 +365,7 @@ void keyed_group::reclaim_memory() {
     if (has_recent_state(*cell_, *e.actor, e.asked_at)) break;
     if (has_ended(e)) {
       forget(e);
-    } else if (is_idle(e) && !has_background_work(*e.actor)) {
+    } else if (is_idle(e) && !has_background_work(e)) {
       leave(e);
       ++count;
     }
@@ -359,7 +388,7 @@ void keyed_group::on_alarm() {
     // An actor that is busy or already being passivated is checked again later.
     e.asked_at = cell_->now();
     by_age_.splice(by_age_.end(), by_age_, e.place);
-    if (is_idle(e) && !has_dependents(*e.actor)) leave(e);
+    if (is_idle(e) && !has_dependents(e)) leave(e);
   }
   set_alarm();
 }
@@ -373,7 +402,7 @@ void keyed_group::set_alarm() {
 
 bool keyed_group::is_busy(const std::string& key) const {
   const auto found = all_.find(key);
-  return found != all_.end() && !has_ended(found->second) && !is_idle(found->second);
+  return found != all_.end() && !has_ended(found->second) && !is_itself_idle(found->second);
 }
 
 /// An actor that is waiting for its restart is removed at once, without a report.
@@ -488,7 +517,7 @@ void keyed_group::on(const reopen& r) {
   }
   if (supervises(e)) return;  // another `reopen` will follow
   remake(e);
-  for (node* x : std::exchange(e.buffered, {})) give(e, x);
+  for (node* x : take_buffered(e)) give(e, x);
 }
 
 }  // namespace coppice::detail

@@ -183,7 +183,7 @@ bool group::router::has_messages_to_finish() const {
   if (!leaving_ && copies() > 0) return false;
   bool any = group_.cell_->depth() > 0 || (!held_events_.empty() && !placed_.rules().knows_hosts());
   for (std::size_t i = 0; i < copies() && !elsewhere_.empty(); ++i)
-    if (const cell* x = replicas_.at(i)) any = any || x->depth() > 0;
+    if (const cell* x = replicas_.at(i)) any = !drain_.is_finished(*x) || any;
   return any;
 }
 

@@ -3,6 +3,8 @@
 
 #include <coppice/actors/detail/admission_control.hpp>
 #include <coppice/actors/detail/cause_kind.hpp>
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
+#include <coppice/actors/detail/workload_private.hpp>
 #include <coppice/supervision/groups/detail/balancer.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
 #include <coppice/supervision/groups/placement_shell_private.hpp>
@@ -112,6 +114,8 @@ class group::router final : placement_shell::owner {
   replica_queue wait_queue_;
   wait_budget budget_{*group_.cell_};
   std::deque<held_event> held_events_;
+  reserve_share held_reserve_;
+  mutable mailbox_drain drain_;  ///< of the replicas, when the group stops
   placement_shell placed_;
   tick resized_at_ = 0;
   tick unchanged_since_ = 0;  ///< requests have waited for the same replicas since then

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/groups/replica_set_private.hpp>
 
-#include <coppice/actors/detail/ownership_private.hpp>
+#include <coppice/actors/detail/workload_private.hpp>
 
 #include <algorithm>
 
@@ -40,7 +40,7 @@ void group::replica_set::resize(std::uint32_t size) {
     if (r.stopping && exists(r)) group_.delete_if_stopped(r.index);
     if (built + i >= size_) retire(r);
     else if (!exists(r) && !start(r, built + i + 1)) size_ = built + i;
-    else r.needed_at = group_.cell_->now();
+    else r = {r.actor, r.index, group_.cell_->now(), r.stopping};
   }
   while (is_shrinking() && !exists(added_.back())) added_.pop_back();
 }
@@ -55,11 +55,13 @@ bool group::replica_set::start(added_replica& r, std::uint32_t number) {
 void group::replica_set::retire(added_replica& r) {
   if (r.stopping || !exists(r)) return;
   const tick now = group_.cell_->now();
-  if (r.actor->depth() > 0) r.needed_at = now;
-  const bool is_busy = is_running(r.actor.get()) && (!r.actor->is_idle() || r.actor->waits() > 0);
-  const bool has_work =
-      r.actor->depth() + r.actor->postponed_count() > 0 || is_busy || has_delegated_work(*r.actor);
-  if (has_work && now - r.needed_at < max_retirement_wait) return;
+  const workload work = workload_of(*r.actor);
+  // A child that keeps sending to the replica must not keep it for good.
+  if (!work.own.has_messages) r.has_emptied_mailbox = r.actor->owned_count() > 0;
+  else if (!r.has_emptied_mailbox) r.needed_at = now;
+  if ((work.is_busy() || work.has_postponed()) &&
+      (now - r.needed_at < max_retirement_wait || !r.descendants.is_finished(*r.actor)))
+    return;
   r.stopping = true;
   group_.put_away(r.index);
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/descendant_work_private.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 
 #include <cstddef>
@@ -35,6 +36,8 @@ class group::replica_set {
     child_index index = no_child;
     tick needed_at = 0;  ///< when it was last part of the set, or had messages waiting
     bool stopping = false;
+    bool has_emptied_mailbox = false;  ///< since it was last needed; only if it has children
+    descendant_work descendants{};
   };
 
   bool exists(const added_replica& r) const {

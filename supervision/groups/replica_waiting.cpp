@@ -63,7 +63,9 @@ void group::router::wait_for_replica(request* x) {
 }
 
 void group::router::hold(node* event) {
-  if (held_events_.size() >= max_held_events || !budget_.fits(weight_of(*event)))
+  if (!budget_.fits(weight_of(*event)) ||
+      (held_events_.size() >= max_held_events &&
+       !held_reserve_.admits(*group_.cell_->home().reserve, *event)))
     return discard(event, dead_letter_reason::overflow, *group_.cell_);
   held_events_.push_back(
       {event, group_.cell_->now() + event_wait_for_host_ms, budget_.take(weight_of(*event))});
@@ -74,9 +76,10 @@ void group::router::serve_held_events() {
   for (; !held_events_.empty(); held_events_.pop_front()) {
     const held_event& first = held_events_.front();
     if (try_route(first.event)) continue;
-    if (first.due > group_.cell_->now()) return;
+    if (first.due > group_.cell_->now()) break;
     discard(first.event, dead_letter_reason::stopped, *group_.cell_);
   }
+  held_reserve_.settle(held_events_.size(), max_held_events);
 }
 
 void group::router::serve() {

@@ -31,6 +31,14 @@ constexpr key actors_keys[] = {
             "messages from exhausting memory.",
      .unit = "bytes",
      .range = {64 * KiB, 1'024 * GiB}},
+    {.name = "mailbox_reserve_bytes",
+     .field = bind<&cluster_config::actors, &actors_config::mailbox_reserve_bytes>(),
+     .what = "The memory that a node's mailboxes share for bursts of one-way messages beyond the "
+             "default `capacity`. With 0, that capacity is exact.",
+     .why = "The default holds four million small messages. A node lowers it to a quarter of its "
+            "memory limit, but uses any other value as given.",
+     .unit = "bytes",
+     .range = {0, 1'024 * GiB}},
 };
 
 }  // namespace

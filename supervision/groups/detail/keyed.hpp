@@ -121,7 +121,7 @@ class keyed_group : public supervisor {
   void child_report(control_node& report);
 
   /// Routes an event. `sent_on`: the group on another node has forwarded it.
-  dispatch_result take(std::string&& key, node* x, bool sent_on);
+  dispatch_result take(std::string&& key, node* x, bool sent_on, bool may_be_postponed = false);
   dispatch_result take(request_node<stored_message>* x);
   /// Whether the key's actor runs on this node, or would.
   bool serves(const std::string& key);
@@ -141,9 +141,11 @@ class keyed_group : public supervisor {
     const std::string* key = nullptr;
     cell_ptr actor;
     child_index index = no_child;
-    tick asked_at = 0;
+    tick asked_at = 0;  ///< or when a search last found it busy
+    tick used_at = 0;  ///< when it last got a message
     tick replies_due = 0;  ///< the latest deadline of the requests that it was given
     bool leaving = false;  ///< it is being passivated
+    std::uint32_t buffered_kib = 0;
     std::vector<node*> buffered;  ///< events that arrived during passivation
     std::list<entry*>::iterator place;  ///< in `by_age_`
     /// For each node, the id of the last request that it forwarded.
@@ -160,7 +162,14 @@ class keyed_group : public supervisor {
   bool supervises(const entry& e) const { return child_at(e.index) == e.actor.get(); }
   void refuse(node* x, errc code, std::string why, std::uint8_t kind = 0) const;
   static bool arrives_in_order(entry& e, const call_mark& which);
+  void buffer(entry& e, node* x) const;
+  std::vector<node*> take_buffered(entry& e) const;
   bool is_idle(const entry& e) const;
+  bool is_itself_idle(const entry& e) const;
+  bool may_evict(const entry& e) const;
+  bool keeps_postponed(const entry& e) const;
+  bool has_dependents(const entry& e) const;
+  bool has_background_work(const entry& e) const;
   static bool has_ended(const entry& e);
   void forget(entry& e);
   bool passivate_oldest(bool spares_timers = false);
@@ -295,7 +304,9 @@ struct keyed_events {
           sent_on = mark && mark->is_sent_on();
           if (sent_on) key = mark->key;
         }
-      if (event) outcome = group.take(key.empty() ? key_for(group, *event, mark) : key, x, sent_on);
+      if (event)
+        outcome = group.take(key.empty() ? key_for(group, *event, mark) : key, x, sent_on,
+                             is_postponable<E>.load(std::memory_order_relaxed));
       return event;
     } else {
       return false;

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#pragma once
+
+#include <coppice/actors/detail/cell.hpp>
+
+#include <cstdint>
+#include <mutex>
+#include <unordered_map>
+#include <vector>
+
+/// The one definition of "busy" and "waiting" for everything that stops an actor of a group:
+/// passivation, eviction, moves, shrinking pools and drains. See docs/internals/children.md.
+namespace coppice::detail {
+
+/// What one or more actors have to do. A pending timer is not work.
+struct activity {
+  bool has_messages = false;  ///< in the mailbox
+  bool has_postponed = false;
+  bool is_active = false;  ///< it runs, is about to, or awaits something
+
+  /// Postponed messages do not count, because the actor makes no progress with them.
+  bool is_busy() const noexcept { return has_messages || is_active; }
+  bool is_empty() const noexcept { return !is_busy() && !has_postponed; }
+};
+
+/// An actor and its descendants are one unit of work.
+struct workload {
+  activity own, descendants;
+  /// Descendants owe replies to requests that the actor has delegated, and the last of those was
+  /// delegated or answered within its `shutdown` time. An idle descendant may hold one in a slot.
+  bool has_delegated = false;
+
+  bool is_busy() const noexcept { return own.is_busy() || descendants.is_busy() || has_delegated; }
+  bool has_messages() const noexcept { return own.has_messages || descendants.has_messages; }
+  bool has_postponed() const noexcept { return own.has_postponed || descendants.has_postponed; }
+};
+
+/// Any thread; both are momentary. The descendants count only for an actor of a group, and idle
+/// ones add nothing to the cost.
+activity activity_of(const cell& actor) noexcept;
+workload workload_of(const cell& actor) noexcept;
+
+/// For an actor that only finishes its mailbox before a stop, which then waits for the open turns.
+/// The stop would overtake what those turns send to descendants, so they get a moment first.
+class mailbox_drain {
+ public:
+  static constexpr tick last_turns_ms = 1'000;
+
+  /// May be called for several actors that stop together.
+  bool is_finished(const cell& actor) noexcept;
+
+ private:
+  tick turns_until_ = 0;
+};
+
+/// The descendants of one actor of a group whose `activity` is not empty. Thread-safe.
+class busy_descendants {
+ public:
+  /// Lists or removes `x`, according to its activity.
+  void update(cell& x);
+  /// These enclose a push, so that the receiver is listed before the sender can become idle.
+  void begin_push(cell& to);
+  void end_push(cell& to);
+
+  activity sum() const noexcept;
+  std::vector<cell_ptr> list() const;
+
+ private:
+  mutable std::mutex mutex_;
+  /// With the number of pushes in progress. A cell is removed when it ends.
+  std::unordered_map<cell*, std::uint32_t> all_;
+};
+
+}  // namespace coppice::detail
