@@ -35,8 +35,11 @@ workload workload_of(const cell& actor) noexcept {
 
 bool mailbox_drain::is_finished(const cell& actor) noexcept {
   const workload work = workload_of(actor);
-  if (work.has_messages() || turns_until_ == 0) turns_until_ = actor.now() + last_turns_ms;
-  return !work.has_messages() &&
+  // No new message will come that could release postponed ones.
+  const bool has_messages = work.has_messages() || work.descendants.has_postponed ||
+                            (work.own.has_postponed && (work.is_busy() || actor.has_timers()));
+  if (has_messages || turns_until_ == 0) turns_until_ = actor.now() + last_turns_ms;
+  return !has_messages &&
          (actor.owned_count() == 0 || !work.is_busy() || actor.now() >= turns_until_);
 }
 

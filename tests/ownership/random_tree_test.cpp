@@ -25,7 +25,7 @@ TEST_CASE("ownership holds under random faults in virtual time") {
   stir_in_virtual_time(kinds, add_parents);
 }
 
-TEST_CASE("ownership holds under random faults on four workers" *
+TEST_CASE("ownership holds under random faults on eight workers" *
           doctest::test_suite("real_time")) {
-  stir_on_four_workers(kinds, add_parents);
+  stir_on_eight_workers(kinds, add_parents);
 }

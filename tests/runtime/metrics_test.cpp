@@ -49,6 +49,7 @@ std::string shown(const tools::scratch& scratch) {
   config.nodes = {{.name = "alpha", .address = "unix:" + (scratch.path / "a").string()},
                   {.name = "beta", .address = "unix:" + (scratch.path / "b").string()}};
   config.nodes[0].http = address;
+  config.actors.mailbox_reserve_bytes = 1 << 20;
   node_options options;
   options.workers = 2;
   options.log.level = log_level::off;
@@ -88,6 +89,8 @@ TEST_CASE("a node shows what its actors count, and its process, as Prometheus wa
   CHECK(value(text, "gate_check_seconds_bucket{le=\"0.005\"}") == 1);
   CHECK(value(text, "gate_check_seconds_bucket{le=\"+Inf\"}") == 1);
   CHECK(value(text, "coppice_series_left_out_total") == 0);
+  CHECK(value(text, "coppice_mailbox_reserve_used_bytes") == 0);
+  CHECK(value(text, "coppice_mailbox_reserve_limit_bytes") == 1 << 20);
   CHECK(value(text, "coppice_member_opinion{member=\"beta\",opinion=\"unknown\"}") == 1);
 
   CHECK(value(text, "process_cpu_seconds_total") > 0);

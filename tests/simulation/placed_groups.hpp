@@ -95,6 +95,8 @@ struct outcome {
   millis asked_at{0}, took{0};
 };
 
+struct place;
+
 struct options {
   std::uint64_t seed = 1;
   std::size_t nodes = 4;  ///< node 0 lacks the groups' role
@@ -105,6 +107,8 @@ struct options {
   std::function<void(testing::simulated_node&, children&)> add{};
   std::function<void(testing::simulation_options&)> adjust{};
   testing::memory_store_options store{.max_latency = 2ms};  ///< its seed is ignored
+  /// Adds a group of other actors than `plain_worker`.
+  std::function<ref<job>(children&, const group_spec&, const place&)> add_plain_group{};
 };
 
 class cluster_of_groups {
@@ -380,14 +384,17 @@ inline void cluster_of_groups::build(testing::simulated_node& node, children& to
     return place{this, of, static_cast<std::uint32_t>(node.index()), source};
   };
   const auto spec = [](kind of) { return group_spec{.id = group_ids.at(of), .role = "host"}; };
-  if (settings.has_only_plain_keys)
-    refs[node.index()][plain_keys] = top.keyed<plain_worker>(spec(plain_keys), at(plain_keys));
+  const auto plain = [&](kind of) -> ref<job> {
+    if (settings.add_plain_group) return settings.add_plain_group(top, spec(of), at(of));
+    if (of == replicas) return top.replicas<plain_worker>(spec(of), at(of));
+    if (of == plain_keys) return top.keyed<plain_worker>(spec(of), at(of));
+    return top.single<plain_worker>(spec(of), at(of));
+  };
+  if (settings.has_only_plain_keys) refs[node.index()][plain_keys] = plain(plain_keys);
   else
     refs[node.index()] = {
-        top.replicas<plain_worker>(spec(replicas), at(replicas)),
-        top.keyed<plain_worker>(spec(plain_keys), at(plain_keys)),
-        top.keyed<durable_worker>(spec(durable_keys), at(durable_keys)),
-        top.single<plain_worker>(spec(plain_singleton), at(plain_singleton)),
+        plain(replicas), plain(plain_keys),
+        top.keyed<durable_worker>(spec(durable_keys), at(durable_keys)), plain(plain_singleton),
         top.single<durable_worker>(spec(durable_singleton), at(durable_singleton))};
   askers_[node.index()] = top.add<asker>("asker", this, node.index());
   if (settings.add) settings.add(node, top);

@@ -2,7 +2,7 @@
 // Every node sends requests and one-way messages to every kind of group. First, events that are no
 // failure must lose nothing, and must move state only for a reason. Then nodes and links fail, and
 // the cluster must converge.
-#include "placed_groups.hpp"
+#include "placed_families.hpp"
 #include "seeds.hpp"
 
 using namespace placed_groups;
@@ -86,17 +86,19 @@ class steady_sender : public actor<next_poll> {
 
 class play {
  public:
-  explicit play(std::uint64_t seed)
+  explicit play(std::uint64_t seed, decltype(options::add_plain_group) add_plain_group = {})
       : c_{{.seed = seed,
             .nodes = node_count,
             .optional = {optional_node},
             .stopping = millis{seed % 3 * 20},
-            .add = [this](testing::simulated_node& n, children& top) {
-              const ref<queued_job> work = top.add<consumer>("consumer", &all_);
-              const ref<queued_job> queue =
-                  top.queue(queue_spec{.id = "jobs", .role = "host"}, work);
-              top.add<steady_sender>("sender", &all_, n.index(), queue);
-            }}} {
+            .add =
+                [this](testing::simulated_node& n, children& top) {
+                  const ref<queued_job> work = top.add<consumer>("consumer", &all_);
+                  const ref<queued_job> queue =
+                      top.queue(queue_spec{.id = "jobs", .role = "host"}, work);
+                  top.add<steady_sender>("sender", &all_, n.index(), queue);
+                },
+            .add_plain_group = std::move(add_plain_group)}} {
     all_.in = &c_;
   }
 
@@ -293,6 +295,16 @@ TEST_CASE("groups lose nothing without a failure, and converge after failures" *
     play one{seed};
     one.without_failures();
     one.with_failures();
+    for (const std::string& each : one.faults) FAIL_CHECK("seed " << seed << ", " << each);
+  }
+}
+
+TEST_CASE("parents, forwarders and postponing actors lose nothing without a failure" *
+          seeds::suite()) {
+  const seeds all{worker_styles, 500};
+  for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
+    play one{seed, groups_of_style(static_cast<worker_style>(seed % worker_styles))};
+    one.without_failures();
     for (const std::string& each : one.faults) FAIL_CHECK("seed " << seed << ", " << each);
   }
 }

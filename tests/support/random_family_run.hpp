@@ -97,12 +97,12 @@ inline void stir_in_virtual_time(std::size_t kinds, const parent_builder& build)
   }
 }
 
-inline void stir_on_four_workers(std::size_t kinds, const parent_builder& build) {
+inline void stir_on_eight_workers(std::size_t kinds, const parent_builder& build) {
   const seeds played{3, 30};
   for (std::uint64_t seed = played.first; seed < played.end; ++seed) {
     CAPTURE(seed);
     population all{kinds};
-    actor_runtime home{{.workers = 4}};
+    actor_runtime home{{.workers = 8}};
     supervised_tree tree{home, "app", tree_of(all, build), &all};
     REQUIRE(tree.wait_until_up(1min));
     const tree_feed feed = tree.follow();

@@ -79,9 +79,9 @@ TEST_CASE("connections and singletons own their children in virtual time") {
   stir_in_virtual_time(kinds, parents_at("127.0.0.1:9000"));
 }
 
-TEST_CASE("connections and singletons own their children on four workers" *
+TEST_CASE("connections and singletons own their children on eight workers" *
           doctest::test_suite("real_time")) {
-  stir_on_four_workers(kinds, parents_at(test_ports::free_address()));
+  stir_on_eight_workers(kinds, parents_at(test_ports::free_address()));
 }
 
 TEST_CASE("a postponed frame counts towards the idle timeout until it is released") {

@@ -1,0 +1,338 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// Groups treat a parent and its descendants as one unit of work, and postponed messages as waiting.
+#include "three_trees.hpp"
+
+#include <coppice/actors/delegate.hpp>
+#include <coppice/actors/postpone.hpp>
+#include <coppice/actors/reentrant.hpp>
+#include <coppice/runtime/single/singleton.hpp>
+#include <coppice/supervision/spawn_child.hpp>
+
+#include <algorithm>
+#include <numeric>
+#include <vector>
+
+using namespace simulated_trees;
+using millis = std::chrono::milliseconds;
+
+namespace {
+
+/// What the child does besides its jobs.
+enum class habit : std::uint8_t {
+  none,
+  self_loop,
+  eager_loop,
+  long_poll,
+  endless_handler,
+  spawner
+};
+
+struct chore {
+  static constexpr std::string_view name = "family.chore";
+  std::string id = "a";
+  int takes_ms = 100;
+  static constexpr auto key = &chore::id;
+  using reply = done;
+};
+struct locate {
+  static constexpr std::string_view name = "family.locate";
+  std::string id = "a";
+  static constexpr auto key = &locate::id;
+  using reply = std::uint32_t;
+};
+struct lock_door {
+  static constexpr std::string_view name = "family.lock_door";
+  std::string id = "a";
+  bool is_locked = true;
+  static constexpr auto key = &lock_door::id;
+  using reply = done;
+};
+struct again {};
+struct never {
+  using reply = done;
+};
+
+struct setup {
+  int* finished;
+  habit also = habit::none;
+  int stages = 1;  ///< a chore passes through this many generations
+  bool delegates = false;
+  std::uint32_t node = 0;
+};
+
+class silent : public actor<never> {
+ public:
+  void on(const never&, reply_slot<done> slot) { slot_ = std::move(slot); }
+
+ private:
+  reply_slot<done> slot_;
+};
+
+class stage : public actor<chore, again> {
+ public:
+  explicit stage(setup how) : how_(how) {
+    if (--how.stages > 0) next_ = spawn_child<stage>(*this, {}, how).value();
+    if (how.also != habit::none) send(self(), again{});
+  }
+  task<done> on(const chore& x) {
+    auto working = pause(millis{next_ ? x.takes_ms / 2 : x.takes_ms});
+    co_await working;
+    if (next_) send(next_, x);
+    else ++*how_.finished;
+    co_return done{};
+  }
+  task<> on(const again&) {
+    if (how_.also == habit::long_poll) {
+      ask(spawn_child<silent>(*this, {}).value(), never{}, 24h).then([](const result<done>&) {});
+      co_return;
+    }
+    if (how_.also == habit::eager_loop) send(self(), again{});
+    do {
+      auto waiting = pause(1s);
+      co_await waiting;
+    } while (how_.also == habit::endless_handler);
+    if (how_.also == habit::self_loop) send(self(), again{});
+    if (how_.also == habit::spawner) stop();
+  }
+
+ private:
+  const setup how_;
+  ref<chore> next_;
+};
+
+/// Answers a chore at once, unless it delegates it.
+class parent : public actor<chore, locate, ended> {
+ public:
+  explicit parent(setup how) : how_(how) { on(ended{}); }
+  void on(const chore& x, reply_slot<done> slot) {
+    if (how_.delegates) return delegate(*this, child_, x, std::move(slot));
+    send(child_, x);
+    slot.answer(done{});
+  }
+  std::uint32_t on(const locate&) const { return how_.node; }
+  void on(const ended&) {
+    child_ = spawn_child<stage>(*this, {}, how_).value();
+    watch(child_);
+  }
+
+ private:
+  const setup how_;
+  ref<chore> child_;
+};
+
+class door : public actor<chore, locate, lock_door> {
+ public:
+  explicit door(setup how) : how_(how) {}
+  done on(const chore&) { return ++*how_.finished, done{}; }
+  std::uint32_t on(const locate&) const { return how_.node; }
+  done on(const lock_door& x) {
+    postpone<chore>(*this, x.is_locked);
+    return {};
+  }
+
+ private:
+  const setup how_;
+};
+
+template <class Actor>
+struct groups_of : three_trees<ref<chore, locate>> {
+  enum kind : std::uint8_t { keyed, singleton };
+
+  explicit groups_of(setup how, kind of = keyed)
+      : three_trees{{}, true, [this, how, of](children& top, auto& into, std::size_t node) {
+                      setup own = how;
+                      own.node = static_cast<std::uint32_t>(node);
+                      if (of == keyed) into = whole.at(node) = top.keyed<Actor>("all", own);
+                      else into = top.singleton<Actor>("all", own);
+                    }} {
+    start();
+    run.advance(3s);
+    host = ask(0, at[0], locate{}).value();
+    other = (host + 1) % 3;
+  }
+  /// Drains the host, and returns how long the key has stayed there.
+  millis move() {
+    const auto begin = run.now();
+    const cell_of_key old{run[host].system()};
+    drain(host);
+    run.advance_until([&old] { return !old.exists(); }, 5min);
+    return std::chrono::duration_cast<millis>(run.now() - begin);
+  }
+
+  struct cell_of_key {
+    bool exists() const { return detail::core_of(system).totals.actors() > 0; }
+    coppice::system& system;
+  };
+  std::array<decltype(std::declval<children&>().keyed<Actor>("", setup{})), 3> whole;
+  std::size_t host = 0, other = 0;
+};
+
+}  // namespace
+
+TEST_CASE("a key moves once its descendants have finished what it had accepted") {
+  int finished = 0, stages = 1;
+  SUBCASE("a child") {}
+  SUBCASE("three generations") { stages = 3; }
+  groups_of<parent> c{{.finished = &finished, .stages = stages}};
+  for (int i = 0; i < 200; ++i) c.send(c.other, c.at[c.other], chore{});
+  c.run.advance(100ms);
+  CHECK(c.move() < 22s);
+  CHECK(finished == 200);
+}
+
+TEST_CASE("a child's long job is accepted work, and so is a delegated request") {
+  int finished = 0;
+  bool delegates = false;
+  SUBCASE("one-way") {}
+  SUBCASE("delegated") { delegates = true; }
+  groups_of<parent> c{{.finished = &finished, .delegates = delegates}};
+  const int takes_ms = delegates ? 90'000 : 40'000;
+  std::optional<testing::executor::question<chore>> asked;
+  c.run.run_on(c.other, [&](testing::simulated_node& n) {
+    asked = n.run().begin_ask(c.at[c.other], chore{"a", takes_ms}, 2min);
+  });
+  c.run.advance(100ms);
+  c.move();
+  CHECK(finished == 1);
+  c.run.advance(100ms);
+  CHECK(asked.value().take());
+}
+
+TEST_CASE("requests that a moving parent answers meanwhile are finished by its child") {
+  int finished = 0;
+  groups_of<parent> c{{.finished = &finished}};
+  for (int i = 0; i < 100; ++i) c.send(c.other, c.at[c.other], chore{});
+  c.run.advance(100ms);
+  c.drain(c.host);
+  std::vector<testing::executor::question<chore>> asked;
+  for (int i = 0; i < 1'000; ++i, c.run.advance(100ms))
+    c.run.run_on(c.other, [&](testing::simulated_node& n) {
+      asked.push_back(n.run().begin_ask(c.at[c.other], chore{}, 60s));
+    });
+  c.run.advance(60s);
+  for (auto& each : asked) REQUIRE(each.take());
+  CHECK(finished == 1'100);
+  CHECK(c.ask(c.other, c.at[c.other], locate{}).value() != c.host);
+}
+
+TEST_CASE("a child that never rests does not prevent a move") {
+  int finished = 0;
+  const auto time_to_move = [&finished](habit also) {
+    return groups_of<parent>{{.finished = &finished, .also = also}}.move();
+  };
+  CHECK(time_to_move(habit::none) < 200ms);
+  CHECK(time_to_move(habit::self_loop) < 9s);
+  CHECK(time_to_move(habit::eager_loop) < 9s);
+  CHECK(time_to_move(habit::spawner) < 9s);
+  CHECK(time_to_move(habit::long_poll) < 67s);
+  CHECK(time_to_move(habit::endless_handler) < 72s);
+}
+
+TEST_CASE("a singleton's children get its shutdown time for their mailboxes") {
+  int finished = 0;
+  using groups = groups_of<parent>;
+  groups c{{.finished = &finished, .stages = 2}, groups::singleton};
+  for (int i = 0; i < 30; ++i) c.send(c.other, c.at[c.other], chore{});
+  c.run.advance(100ms);
+  CHECK(c.move() < 4s);
+  CHECK(finished == 30);
+  CHECK(groups{{.finished = &finished, .also = habit::long_poll}, groups::singleton}.move() < 2s);
+}
+
+TEST_CASE("a postponed request follows its key, also from the key's own node") {
+  int finished = 0;
+  groups_of<door> c{{.finished = &finished}};
+  REQUIRE(c.ask(c.host, c.whole.at(c.host), lock_door{}));
+  auto local = c.begin(c.host, c.at[c.host], chore{});
+  auto remote = c.begin(c.other, c.at[c.other], chore{});
+  c.run.advance(100ms);
+  c.move();
+  c.run.advance(500ms);
+  CHECK(local.take());
+  CHECK(remote.take());
+}
+
+// ---- one node -----------------------------------------------------------------------------------
+
+namespace {
+
+struct one_node {
+  explicit one_node(const children::builder& build) : tree{run.system(), "app", build} {
+    run.advance(1ms);
+  }
+  testing::executor run;
+  supervised_tree tree;
+};
+
+class clerk : public actor<chore> {
+ public:
+  explicit clerk(setup how) : child_(spawn_child<stage>(*this, {}, how).value()) {}
+  task<done> on(const chore& x) {
+    auto checking = pause(50ms);
+    co_await checking;
+    send(child_, x);
+    co_return done{};
+  }
+
+ private:
+  const ref<chore> child_;
+};
+
+}  // namespace
+
+TEST_CASE("a shrinking pool waits for the children of its replicas") {
+  int finished = 0;
+  habit also = habit::none;
+  SUBCASE("that only have their jobs") {}
+  SUBCASE("that never rest") { also = habit::self_loop; }
+  ref<chore> pool;
+  one_node n{[&](children& top) {
+    pool = top.replicas<clerk>({.id = "pool", .max_in_flight = 1, .max_replicas = 4},
+                               setup{.finished = &finished, .also = also});
+  }};
+  for (int i = 0; i < 800; ++i) n.run.begin_ask(pool, chore{"a", 1'000}, 1h);
+  n.run.advance(15s);
+  CHECK(detail::core_of(n.run.system()).totals.actors() == 8);
+  n.run.advance(30min);
+  CHECK(finished == 800);
+  CHECK(detail::core_of(n.run.system()).totals.actors() == 2);
+}
+
+TEST_CASE("a full group evicts no parent whose child has work, unless that never rests") {
+  int finished = 0;
+  habit also = habit::none;
+  SUBCASE("the child finishes") {}
+  SUBCASE("the child never rests") { also = habit::self_loop; }
+  ref<chore, locate> all;
+  one_node n{[&](children& top) {
+    all = top.keyed<parent>({.id = "all", .capacity = 1}, setup{&finished, also});
+  }};
+  for (int i = 0; i < 100; ++i) n.run.send(all, chore{"a"});
+  n.run.advance(1s);
+  const auto refused = n.run.ask(all, locate{"b"});
+  REQUIRE_FALSE(refused);
+  CHECK(refused.error().message().find("stop their children") != std::string::npos);
+  n.run.advance(60s);
+  CHECK(finished == 100);
+  CHECK(n.run.ask(all, locate{"b"}));
+}
+
+TEST_CASE("postponed one-way messages keep an unused actor for an hour, and are then counted") {
+  int finished = 0;
+  ref<chore, locate, lock_door> all;
+  one_node n{[&](children& top) {
+    all = top.keyed<door>({.id = "all", .capacity = 1}, setup{&finished});
+  }};
+  n.run.send(all, lock_door{});
+  n.run.send(all, chore{});
+  n.run.advance(59min);
+  CHECK(n.run.ask(all, locate{"b"}).error().code() == errc::limit);
+  SUBCASE("it is evicted") { n.run.advance(2min); }
+  SUBCASE("it is passivated") {
+    n.run.advance(2h);
+    CHECK(detail::core_of(n.run.system()).totals.actors() == 0);
+  }
+  CHECK(n.run.ask(all, locate{"b"}));
+  const dead_letter_counts lost = n.run.system().dead_letters();
+  CHECK(std::accumulate(lost.begin(), lost.end(), std::uint64_t{0}) == 1);
+}
