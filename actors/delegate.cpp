@@ -73,6 +73,7 @@ void delegation::send(cell& from, cell* to, request* x, const request& original)
   const std::optional<error> why = prepare_delegation(from, to, *x, original);
   if (!why) return to->ask(x);
   record_error_reply(from, original, *why);
+  x->stage = request_stage::begun;  // the forwarder has failed, and no receiver has refused
   answer_failed(x, why->code(), why->why());
 }
 

@@ -42,9 +42,11 @@ class delegation_of final : public delegation {
  private:
   void pass_on(request& reply) noexcept override {
     auto& x = static_cast<request_node<E>&>(reply);
+    if (!x.failed()) return slot_.answer(std::move(x.reply));
     // `slot_.answer` would record the error a second time.
-    if (x.failed()) answer_failed(detail_slot::take(slot_), x.status, std::move(x.why));
-    else slot_.answer(std::move(x.reply));
+    request* const original = detail_slot::take(slot_);
+    original->delegated_stage = x.final_stage();
+    answer_failed(original, x.status, std::move(x.why));
   }
 
   reply_slot<typename E::reply> slot_;
@@ -64,7 +66,8 @@ std::chrono::milliseconds time_left_for(const cell& here, const request* x) noex
 ///
 /// It sends `event` with the deadline, the trace and the call chain of the slot's request. The
 /// reply goes straight to that request's caller, even if `from` has ended. An error counts as
-/// returned by the handler of `from`. With a false slot, this is a `send`.
+/// returned by the handler of `from`, but a refusal by the receiver uses no attempt of a queue.
+/// With a false slot, this is a `send`.
 ///
 /// Only `from` itself may call this. If it is isolated, the caller gets `invalid`.
 template <std::derived_from<actor_base> Actor, class E, class... Es>

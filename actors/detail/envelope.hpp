@@ -316,6 +316,11 @@ struct request : traced_node {
   bool may_have_run() const noexcept {
     return stage != request_stage::waiting && stage != request_stage::declined;
   }
+  /// The stage of a failed request at its last receiver, if handlers have delegated it. Only a
+  /// caller that may run those handlers again can act on this, as a queue does.
+  request_stage final_stage() const noexcept {
+    return stage == request_stage::begun ? delegated_stage : stage;
+  }
   /// The error of a failed answer, as its caller sees it.
   error as_error(cause_ptr why) const noexcept {
     return error_access::with(error{status, std::move(why)},
@@ -330,6 +335,7 @@ struct request : traced_node {
   request_stage stage = request_stage::waiting;
   bool remote : 1 = false;  ///< an actor of another node asks
   bool delegated : 1 = false;
+  request_stage delegated_stage : 3 = request_stage::begun;  ///< see `final_stage`
 
  protected:
   ~request() {

@@ -31,8 +31,9 @@ class outcome_memory::recorder final : public answer_sink {
     if (x->failed()) into_->why = x->type->event->wire->failure(x);
     else keep_reply(*x);
     // `later` may not count as a failure, and would then be taken for the next attempt's outcome.
-    into_->has_run = x->failed() ? x->stage == request_stage::begun && x->status != errc::later
-                                 : !into_->reply.empty();
+    into_->has_run = x->failed()
+                         ? x->final_stage() == request_stage::begun && x->status != errc::later
+                         : !into_->reply.empty();
     x->restore(asker_);
     delete this;
     answer(x);

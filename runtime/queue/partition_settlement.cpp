@@ -66,7 +66,8 @@ void partition::answered(pending_delivery& p) {
   cause_ptr why;
   if (const request* const r = p.answer) {
     code = r->status;
-    begun = r->stage != request_stage::waiting && r->stage != request_stage::replayed;
+    const request_stage reached = r->final_stage();
+    begun = reached != request_stage::waiting && reached != request_stage::replayed;
     if (r->failed()) why = r->type->event->wire->failure(r);
   } else if (p.timer.expired_waiting()) {
     code = errc::expired;
@@ -108,8 +109,9 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
     code = errc::later;
   if (begun && shard_watch_ && shard_watch_->explains(p, code, why)) code = errc::later;
   const bool killed_nodes =
-      p.answer && ((code == errc::crashed && p.answer->stage == request_stage::lost) ||
-                   (code == errc::quarantined && p.answer->stage == request_stage::declined));
+      p.answer &&
+      ((code == errc::crashed && p.answer->final_stage() == request_stage::lost) ||
+       (code == errc::quarantined && p.answer->final_stage() == request_stage::declined));
   const bool is_permanent = find_cause(cause_kind::erased_caller, why) != nullptr;
   p.early_by = time_until_reminder(why);
   const retry_decision next = decide_retry(limiter_->spec, p.past,

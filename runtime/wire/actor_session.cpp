@@ -13,6 +13,7 @@ namespace coppice::wire {
 using detail::control;
 using detail::reader;
 using detail::request;
+using detail::request_stage;
 
 namespace {
 
@@ -32,6 +33,30 @@ constexpr std::size_t most_in_a_row = 64;
 
 /// A reply that is later than this is no longer awaited.
 constexpr tick late_ms = 1'000;
+
+// See "Failure flags" in docs/internals/wire.md.
+bool has_flags(request_stage stage) noexcept {
+  return stage != request_stage::begun && stage != request_stage::lost;
+}
+
+void put_stage(detail::writer& to, request_stage stage) {
+  using enum request_stage;
+  if (has_flags(stage)) to.boolean(stage != declined);
+  if (stage == replayed || stage == declined) to.boolean(true);
+}
+
+/// Reads a flag that may be absent. Any other value is from a later release, and ends the flags.
+bool take_flag(reader& from) {
+  bool flag = false;
+  if (reader rest = from; !rest.at_end() && rest.boolean(flag)) from.skip();
+  return flag;
+}
+
+request_stage take_stage(reader& from) {
+  using enum request_stage;
+  const bool untouched = take_flag(from), qualified = take_flag(from);
+  return untouched ? (qualified ? replayed : waiting) : (qualified ? declined : begun);
+}
 
 /// The sends of this thread's slice are flushed when the slice ends, or when there are many.
 class flusher final : public detail::after_slice {
@@ -151,7 +176,7 @@ void actor_session::answer(lane on, request* x) noexcept {
     if (x->failed())
       refuse(on, x->seq, x->status,
              event ? event->wire->failure(x) : static_cast<const detail::credit_node*>(x)->why,
-             x->stage);
+             x->stage, x->delegated_stage);
     // This ends the session, and the caller gets `disconnected`.
     else if (reply(on, *x) == outlet::outcome::full && event)
       with_.home.dead(dead_letter_reason::overflow, event, nullptr);
@@ -174,14 +199,18 @@ outlet::outcome actor_session::reply(lane on, request& x) {
 }
 
 void actor_session::refuse(lane on, std::uint32_t correlation, errc code, const cause_ptr& why,
-                           detail::request_stage stage) {
+                           request_stage stage, request_stage delegated_stage) {
   draft to{message_kind::failure, this};
   to.unsigned_integer(correlation);
   to.unsigned_integer(static_cast<std::uint64_t>(code));
   put_causes(to, knows_kinds_ ? why : detail::older_errors::for_peer(why), with_.options.node);
-  using enum detail::request_stage;
-  if (stage != begun && stage != lost) to.boolean(stage != declined);
-  if (stage == replayed || stage == declined) to.boolean(true);
+  if (stage == request_stage::begun && has_flags(delegated_stage)) {
+    to.boolean(false);
+    to.boolean(false);
+    put_stage(to, delegated_stage);
+  } else {
+    put_stage(to, stage);
+  }
   send_owed(on, to.bytes());
 }
 
@@ -416,17 +445,15 @@ bool actor_session::on_failure(reader& from) {
   std::uint32_t correlation = 0;
   std::uint8_t code = 0;
   cause_ptr why;
-  bool untouched = false, qualified = false;
-  if (!get_number(from, correlation) || !get_number(from, code) || !get_causes(from, why) ||
-      (!from.at_end() && !from.boolean(untouched)))
+  if (!get_number(from, correlation) || !get_number(from, code) || !get_causes(from, why))
     return false;
-  if (reader rest = from; !rest.at_end()) rest.boolean(qualified);
   request* x = withdraw_for_failure(correlation);
   if (!x) return true;
-  using enum detail::request_stage;
-  x->stage = untouched ? (qualified ? replayed : waiting) : (qualified ? declined : begun);
+  x->stage = take_stage(from);
+  x->delegated_stage = take_stage(from);
   if (!knows_kinds_) why = detail::older_errors::from_peer(why);
-  if (known_code(code) == errc::gone && untouched && why && !why->because) with_.doubt(why->where);
+  if (known_code(code) == errc::gone && !x->may_have_run() && why && !why->because)
+    with_.doubt(why->where);
   detail::answer_failed(x, known_code(code), std::move(why));
   return true;
 }

@@ -143,6 +143,8 @@ struct guard::dispatcher::guarded_ask : waiting {
   tick due = 0;  ///< when it has to leave the wait queue
   tick asked = 0;  ///< when the last attempt began
   bool uncertain = false;
+  /// See `request::final_stage`. It stays `begun` once any attempt may have run at its receiver.
+  request_stage delegated_stage = request_stage::begun;
   bool declined = false;  ///< the last attempt was declined
   bool has_crashed = false;  ///< this request has crashed the target
   bool probe = false;

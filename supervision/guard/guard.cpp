@@ -127,6 +127,8 @@ void guard::dispatcher::answered(guarded_ask& x) {
     x.why = answer ? x.type.why(*answer) : make_cause("no reply within the attempt timeout");
     if (x.failed_reply) destroy(std::exchange(x.failed_reply, nullptr));
   }
+  if (may_have_run && (!x.uncertain || x.delegated_stage != request_stage::begun))
+    x.delegated_stage = answer ? answer->delegated_stage : request_stage::begun;
   x.uncertain = x.uncertain || may_have_run;
   drop_answer(x);
   // Each guard in a chain that is too long would multiply the attempts of the guards before it.
@@ -145,6 +147,7 @@ void guard::dispatcher::replied(guarded_ask& x) {
     if (x.failed_reply) destroy(x.failed_reply);
     x.failed_reply = std::exchange(x.answer, nullptr);
     x.uncertain = true;
+    x.delegated_stage = request_stage::begun;
     return retry_or_give_up(x, x.type.idempotent(*x.what), errc::failed);
   }
   record_outcome(x, true, {});
@@ -209,6 +212,7 @@ void guard::dispatcher::give_up(guarded_ask& x, errc code, std::string why, caus
     what->stage = x.uncertain  ? request_stage::begun
                   : x.declined ? request_stage::declined
                                : request_stage::waiting;
+    what->delegated_stage = x.delegated_stage;
     if (x.tries > 1 && code != errc::failed)  // `failed` keeps the handler's own message
       because = make_cause("it was tried " + std::to_string(x.tries) + " times in " +
                                std::to_string(here().now() - x.came) + " ms" +

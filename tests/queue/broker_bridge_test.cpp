@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A queue in front of a broker that does what the test says.
+#include <coppice/actors/delegate.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
@@ -336,6 +337,30 @@ TEST_CASE("a broker's messages that wait for a slow consumer are each handled on
   s.run.advance(5min);
   CHECK(runs == 64);
   CHECK(s.source->confirmed.size() == 64);
+}
+
+TEST_CASE("a message stays with the broker while the receiver behind a forwarder refuses it") {
+  struct absent : coppice::actor<job> {
+    absent() { throw std::runtime_error{"its server is down"}; }
+    coppice::done on(const job&) { return {}; }
+  };
+  struct relay : coppice::actor<job> {
+    explicit relay(coppice::ref<job> receiver) : to(std::move(receiver)) {}
+    void on(const job& x, coppice::reply_slot<coppice::done> slot) {
+      coppice::delegate(*this, to, x, std::move(slot));
+    }
+    coppice::ref<job> to;
+  };
+  queue_stage<job> s;
+  s.plant([](coppice::children& top) {
+    const coppice::ref<job> receiver =
+        top.add<absent>({.id = "absent", .backoff = {10ms, 1h, 1}, .park = true});
+    top.queue("jobs", top.add<relay>("relay", receiver));
+  });
+  s.run.advance(1s);
+  s.source->next.events.push_back({1, false, of_the_first_release});
+  s.run.advance(5s);
+  CHECK(s.source->confirmed.empty());
 }
 
 TEST_CASE("foreign messages with many long shapes do not fill a partition's record") {

@@ -39,17 +39,24 @@ struct broker_delivery : waiting {
 
   result<void> outcome() const {
     if (!answer) return error{timer.expired_waiting() ? errc::expired : errc::timeout};
-    if (answer->stage == request_stage::declined) return error{errc::failed};
-    if (answer->failed()) return answer->as_error({});
-    return {};
+    if (answer->final_stage() == request_stage::declined) return error{errc::failed};
+    if (!answer->failed()) return {};
+    return error_access::with(error{answer->status},
+                              may_have_run() ? execution::possible : execution::by_code);
+  }
+
+  /// Whether the consumer, or the actor to which it has delegated the message, may have handled it.
+  bool may_have_run() const noexcept {
+    if (!answer) return !timer.expired_waiting();
+    const request_stage reached = answer->final_stage();
+    return reached != request_stage::waiting && reached != request_stage::declined;
   }
 
   void record(const error& failure) const {
-    const retry_decision decided =
-        decide_retry(queue.spec, {},
-                     {.code = failure.code(),
-                      .executed = answer ? answer->may_have_run() : !timer.expired_waiting(),
-                      .started = timer.get()->has_started()});
+    const retry_decision decided = decide_retry(queue.spec, {},
+                                                {.code = failure.code(),
+                                                 .executed = may_have_run(),
+                                                 .started = timer.get()->has_started()});
     record_delivery_failure(
         queue, *here, {decided, answer ? answer->type->event->wire->failure(answer) : nullptr});
   }
