@@ -24,7 +24,9 @@ result<cell_ptr> spawn_owned(cell& parent, const spawn_child_options& options,
                   .shutdown = options.shutdown,
                   .start_deadline = options.start_deadline,
                   .capacity = options.capacity,
+                  .overflow = options.overflow,
                   .own_thread = options.own_thread,
+                  .mailbox_bytes = options.mailbox_bytes,
                   .backoff = options.backoff,
                   .park = options.park};
   if (const result<void> valid = validate(spec); !valid) {

@@ -38,6 +38,8 @@ struct spawn_child_options {
   bool own_thread = false;
   retry_options backoff = no_backoff;
   bool park = false;
+  coppice::overflow overflow = child_spec{}.overflow;
+  std::uint64_t mailbox_bytes = 0;
 };
 
 namespace detail {

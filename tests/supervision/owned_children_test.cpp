@@ -217,6 +217,30 @@ TEST_CASE("the report suggests temporary when normal stops exhaust a supervisor"
   CHECK(mentions(f.tree->ended().value().text(), "coppice::temporary"));
 }
 
+TEST_CASE("an owned child has its own overflow policy and limit of bytes") {
+  struct reading {
+    std::string text;
+  };
+  struct display : actor<reading> {
+    explicit display(lines* into) : shown(*into) {}
+    void on(const reading& r) { shown.push_back(r.text.substr(0, 1)); }
+    lines& shown;
+  };
+  lines shown;
+  family f;
+  const auto send_three = [&](const spawn_child_options& options) {
+    f.run.in(f.parent, [&](puppet& me) {
+      const ref<reading> child = spawn_child<display>(me, options, &shown).value();
+      for (const char c : {'a', 'b', 'c'}) me.send(child, reading{std::string(100'000, c)});
+    });
+    f.run.run_until_idle();
+    return std::exchange(shown, {});
+  };
+  CHECK(send_three({.capacity = 2}) == lines{"a", "b"});
+  CHECK(send_three({.capacity = 2, .overflow = overflow::drop_oldest}) == lines{"b", "c"});
+  CHECK(send_three({.mailbox_bytes = 250'000}) == lines{"a", "b"});
+}
+
 TEST_CASE("a failed or late start counts as a crash of the child") {
   hooks failing;
   SUBCASE("it throws") { failing.constructor = boom; }
