@@ -208,9 +208,13 @@ cause_ptr decision::out_of_tries(child_index child, const exit_reason& reason) {
   if (row.add(spec.backoff)) return nullptr;
   row.parked = spec.park;
   if (row.parked) return nullptr;
+  const bool suggests_park = names_.suggests_options && alone() && !reason.clean();
+  const char* const remedy =
+      suggests_park ? "; set `.park = true` if its parent and the other children can run without it"
+                    : remedy_for(reason, names_);
   return make_cause("child " + id(child) + " has failed " + std::to_string(row.length) +
                         " times in a row, and its backoff allows " +
-                        std::to_string(spec.backoff.tries) + " tries" + remedy_for(reason, names_),
+                        std::to_string(spec.backoff.tries) + " tries" + remedy,
                     {}, 0, as_cause(child, reason));
 }
 

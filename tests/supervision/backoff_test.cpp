@@ -56,6 +56,7 @@ TEST_CASE("a child with a backoff is started again after a pause, at no cost to 
     CHECK(w.ended().starts_with(
         "exhausted: child a has failed 4 times in a row, and its backoff allows 3 tries"));
     CHECK(w.ended().find("boom") != std::string::npos);
+    CHECK(w.ended().find("`.park = true`") != std::string::npos);
   }
 }
 

@@ -217,6 +217,14 @@ TEST_CASE("the report suggests temporary when normal stops exhaust a supervisor"
   CHECK(mentions(f.tree->ended().value().text(), "coppice::temporary"));
 }
 
+TEST_CASE("the report of a child that has used up its backoff suggests park") {
+  family f;
+  f.spawn(f.parent, {.restart = permanent, .backoff = {10ms, 10ms, 2}}, {.constructor = boom});
+  f.run.advance(1s);
+  CHECK(mentions(f.reports, "its backoff allows 2 tries; set `.park = true`"));
+  CHECK(mentions(f.run.ask(f.tree->root(), which_child{"p"})->last_reason, "`.park = true`"));
+}
+
 TEST_CASE("an owned child has its own overflow policy and limit of bytes") {
   struct reading {
     std::string text;
