@@ -5,6 +5,7 @@
 #include <coppice/runtime/durable/detail/idempotency.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/durable/reminder_cancellation_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/queue/detail/partition_actor.hpp>
 
@@ -151,7 +152,8 @@ void schema_census::add_queue_row(const std::string& queue, std::string_view res
 
 bool schema_census::add_wrapped(const std::string& id, std::string_view body, data_role role) {
   stored_message x;
-  if (!read_value(body, x) || !x.shape.starts_with('{') || x.fields.empty()) return false;
+  if (!read_value(body, x) || !x.shape.starts_with('{')) return false;
+  if (x.fields.empty()) return is_cancellation(x);  // which no build has to decode
   if (role == data_role::message && !x.reminder.empty()) role = data_role::reminder;
   note({id, role, x.event, x.shape, x.names});
   return true;

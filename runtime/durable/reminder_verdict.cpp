@@ -2,17 +2,19 @@
 #include <coppice/runtime/durable/reminder_verdict_private.hpp>
 
 #include <coppice/runtime/durable/calendar_private.hpp>
+#include <coppice/runtime/durable/reminder_cancellation_private.hpp>
 
 namespace coppice::detail {
 
 reminder_verdict judge_reminder(const stored_message& x, const reminder_recipient& actor,
                                 const fault_switches& rules) {
   using enum reminder_verdict::action;
+  const auto found = actor.ledger.reminders.find(x.reminder);
+  const bool is_set = found != actor.ledger.reminders.end() && found->second.nonce == x.nonce;
+  if (is_cancellation(x)) return {is_set && x.to == actor.key ? cancel : drop};
   // This comes first, or a singleton would take the reminder for a cancelled one.
   if (x.to != actor.key) return {reject};
-  const auto found = actor.ledger.reminders.find(x.reminder);
-  if (found == actor.ledger.reminders.end() || found->second.nonce != x.nonce)
-    return {rules.check_reminder_nonce ? drop : fire};
+  if (!is_set) return {rules.check_reminder_nonce ? drop : fire};
   if (const std::string_view zone = missing_zone_of(x); !zone.empty())
     return {.what = await_zone, .zone = zone};
   const std::int64_t due = found->second.due;

@@ -16,6 +16,7 @@ struct reminder_verdict {
     fire,
     reject,  ///< it belongs to another key, because a singleton has replaced a keyed group
     drop,  ///< it has fired, or has been replaced or cancelled
+    cancel,  ///< its dead letter was deleted; see `is_cancellation`
     await_zone,  ///< this machine lacks the time zone that its next time depends on
     postpone,  ///< it is not due yet
     reschedule  ///< only a clock that was ahead can have scheduled it; see `reschedule_reminder`

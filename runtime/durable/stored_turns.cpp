@@ -74,11 +74,20 @@ bool stored_turns::intercept_reminder(stored_request* x) {
                       here.path()});
       break;
     case action::drop: answer(x, done{}); break;
+    case action::cancel: cancel(x); break;
     case action::await_zone: answer(x, report_missing_zone(here, verdict.zone)); break;
     case action::postpone: answer(x, early_reminder(verdict.early_by, context.node)); break;
     case action::reschedule: reschedule(x, verdict.early_by, now); break;
   }
   return true;
+}
+
+void stored_turns::cancel(stored_request* x) {
+  owner_.here().detach_in_hand();
+  owner_.begin(false);
+  owner_.will_add_rows();
+  owner_.outbox().cancel_reminder(x->value.reminder);
+  owner_.end(new deferred_reply<stored_message>{x, done{}});
 }
 
 void stored_turns::reschedule(stored_request* x, std::int64_t early_by, std::int64_t now) {

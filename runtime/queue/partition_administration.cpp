@@ -27,6 +27,7 @@ namespace coppice::detail {
 namespace {
 
 constexpr std::uint32_t letters_at_once = 100;
+constexpr const char* dropped_by_command = "`coppice queue drop`";
 
 }  // namespace
 
@@ -105,12 +106,13 @@ bool partition::is_busy() const noexcept {
 
 std::optional<store::look> partition::question(const queue_call& c) {
   using enum queue_call::verb;
-  if (c.what == letter || (c.what == retry && c.number != 0)) {
+  const bool takes_letters = c.what == retry || (c.what == drop && policy_->sweep());
+  if (c.what == letter || (takes_letters && c.number != 0)) {
     const std::string first = names_.row_key('d', c.number);
     return store::look{{}, 1, first + '/', first + '0'};
   }
   // A letter that fails again at once has a higher number, and is not retried a second time.
-  if (c.what == letters || c.what == retry)
+  if (c.what == letters || takes_letters)
     return store::look{
         {}, letters_at_once, names_.prefix() + "d/", names_.row_key('d', state_.last + 1)};
   return std::nullopt;
@@ -123,6 +125,12 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
     dead_event l;
     if (!read_value(row.value, l)) continue;
     l.what.is_overtaken = ledger_.is_overtaken(l.what.number);
+    if (c.what == drop) {
+      if (!letters_.contains(l.what.number)) continue;
+      delete_letter(l.what.number, dropped_by_command, &l);
+      ++to.changed;
+      continue;
+    }
     if (c.what == retry) {
       rekey_letter(l);
       if (!requeue_letter(l)) continue;
@@ -138,7 +146,8 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
           schemas_.contains(e.shape) ? schemas_.at(e.shape) : stored_schema{}, e.body);
     to.letters.push_back(std::move(l.what));
   }
-  if (c.what != retry || c.number != 0 || found.rows.empty()) return std::nullopt;
+  if (c.what == letter || c.what == letters || c.number != 0 || found.rows.empty())
+    return std::nullopt;
   last.from = found.rows.back().key + '\0';
   return last;
 }
@@ -147,7 +156,7 @@ bool partition::drop_some(const queue_call& c, queue_report& to) {
   if (c.what != queue_call::verb::drop) return false;
   for (std::size_t n = 0; n < dead_letter_index::deletions_per_commit; ++n, ++to.changed) {
     if (c.number == 0 ? letters_.empty() : !letters_.contains(c.number)) return false;
-    delete_letter(c.number == 0 ? letters_.first() : c.number, "`coppice queue drop`");
+    delete_letter(c.number == 0 ? letters_.first() : c.number, dropped_by_command);
   }
   return true;
 }
@@ -186,7 +195,7 @@ bool partition::requeue_letter(dead_event& letter) {
   if (!letters_.contains(dead) || !from.next(e)) return false;
   std::optional<letter_origin> origin;
   if (const letter_origin* const known = ledger_.origin_of(dead)) origin = *known;
-  remove_letter(dead);
+  erase(remove_letter(dead));
   ++limiter_->messages;
   const std::uint64_t number = append(e.key, e.shape, e.body, e.trace, e.sender, e.caller);
   if (origin) {
@@ -196,14 +205,14 @@ bool partition::requeue_letter(dead_event& letter) {
   return true;
 }
 
-void partition::remove_letter(std::uint64_t number) {
+std::string partition::remove_letter(std::uint64_t number) {
   touch();
-  erase(names_.letter_key(number, letters_.remove(number)));
   settle_permanently(number);
   --limiter_->dead_letters;
+  return names_.letter_key(number, letters_.remove(number));
 }
 
-void partition::delete_letter(std::uint64_t number, const char* why) {
+void partition::delete_letter(std::uint64_t number, const char* why, const dead_event* content) {
   log(actor_, log_level::warning, "a dead letter is deleted",
       {{"queue", limiter_->spec.id},
        {"number", letter_number(number, names_.index())},
@@ -212,7 +221,25 @@ void partition::delete_letter(std::uint64_t number, const char* why) {
   if (const letter_origin* const origin = ledger_.origin_of(number); origin && origin->is_overtaken)
     overtake_letters(origin->key, number);  // the key's older letters need the mark
   settle_position(number);
-  remove_letter(number);
+  std::string row = remove_letter(number);
+  if (content) cancel_reminder_in(*content);
+  if (content || !policy_->sweep()) return erase(std::move(row));
+  // The row stays until it is read. If the partition ends before, its next owner deletes it again.
+  look({row}, [this, row](const store::record& found) {
+    if (closed_) return;
+    touch();
+    if (dead_event letter; read_value(found.value, letter)) cancel_reminder_in(letter);
+    erase(row);
+  });
+}
+
+void partition::cancel_reminder_in(const dead_event& letter) {
+  event_row e;
+  block_reader from{std::make_shared<const std::string>(letter.event)};
+  const std::string body = from.next(e) ? policy_->cancellation_for(e.body) : std::string{};
+  if (body.empty()) return;
+  ++limiter_->messages;
+  append(e.key, e.shape, body, {}, e.sender);
 }
 
 /// Schedules the next page of expired letters when this one is committed.

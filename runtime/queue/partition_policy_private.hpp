@@ -80,6 +80,8 @@ class partition_policy {
   virtual std::int64_t scan_horizon() const noexcept { return 0; }
   /// 0: the message is not a periodic reminder.
   virtual std::int64_t period_of(std::string_view /*body*/) const { return 0; }
+  /// The message that follows the deletion of this dead letter. Empty: none does.
+  virtual std::string cancellation_for(std::string_view /*body*/) const { return {}; }
   /// Null: the partition has no reminders.
   virtual reminder_sweep* sweep() noexcept { return nullptr; }
 };

@@ -185,6 +185,84 @@ TEST_CASE("a reminder whose handler fails is retried, and can be retried as a de
   CHECK(s.seen_by("ann") == texts(3, "1"));
 }
 
+namespace {
+
+/// A site whose reminders become dead letters at their first failure.
+struct failing_alarms : site {
+  failing_alarms() {
+    spec.idle = 1s;
+    spec.inbox.retry = {1s, 1s, 1};
+    how.before = [this](account&, const std::string&) -> result<done> {
+      ++runs;
+      return fail("no");
+    };
+    start();
+  }
+  void set(std::chrono::milliseconds delay, const std::string& name = "end") {
+    REQUIRE(in_turn("ann", [=](account& a) { remind_after(a, name, delay, ring{"1"}); }));
+    run.advance(5s);
+  }
+  bool has(const std::string& name = "end") {
+    bool found = false;
+    REQUIRE(in_turn("ann", [&](account& a) { found = has_reminder(a, name); }));
+    return found;
+  }
+  int runs = 0;
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(failing_alarms, "a one-time reminder ends with its dead letter") {
+  set(10ms);
+  REQUIRE(queue("accounts.inbox").dead == 1);
+  CHECK(has());
+  SUBCASE("which is dropped by its number") {
+    const auto number = queue("accounts.inbox", verb::letters).letters.at(0).number;
+    CHECK(queue("accounts.inbox", verb::drop, number).changed == 1);
+  }
+  SUBCASE("which is dropped with hundreds of others") {
+    REQUIRE(in_turn("bob", [](account& a) {
+      for (const std::string& name : numbered(250)) remind_after(a, name, 10ms, ring{"1"});
+    }));
+    run.advance(1min);
+    CHECK(queue("accounts.inbox", verb::drop).changed == 251);
+  }
+  SUBCASE("which is dropped just before a crash") {
+    queue("accounts.inbox", verb::pause);
+    queue("accounts.inbox", verb::drop);
+    crash_and_start();
+    run.advance(1s);
+    REQUIRE(queue("accounts.inbox", verb::resume).changed > 0);
+  }
+  const int runs_before = runs;
+  run.advance(1min);
+  CHECK_FALSE(has());
+  CHECK(runs == runs_before);
+  CHECK(queue("accounts.inbox").dead == 0);
+  CHECK(queue("accounts.inbox").waiting == 0);
+}
+
+TEST_CASE_FIXTURE(failing_alarms, "a one-time reminder ends when its dead letter is evicted") {
+  spec.inbox.most = 32;
+  crash_and_start();
+  for (const std::string& name : numbered(34)) set(10ms, name);
+  CHECK(queue("accounts.inbox").dead == 32);
+  CHECK(queue("accounts.inbox", verb::letters).letters.size() == 32);
+  CHECK_FALSE(has("0"));
+  CHECK_FALSE(has("1"));
+  CHECK(has("2"));
+}
+
+TEST_CASE_FIXTURE(failing_alarms, "dropping dead letters spares replaced and periodic reminders") {
+  set(10ms);
+  REQUIRE(in_turn("ann", [](account& a) { remind_every(a, "fee", 1s, ring{"1"}); }));
+  set(1h);
+  CHECK(queue("accounts.inbox", verb::drop).changed == 2);
+  run.advance(1min);
+  CHECK(has());
+  CHECK(has("fee"));
+}
+
 TEST_CASE("a reminder waits if the clock is set back after it has left the store") {
   alarm_site s;
   s.start();

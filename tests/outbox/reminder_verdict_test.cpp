@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/reminder_verdict_private.hpp>
 
 #include <coppice/runtime/durable/calendar_private.hpp>
+#include <coppice/runtime/durable/reminder_cancellation_private.hpp>
 
 #include <doctest/doctest.h>
 
@@ -20,6 +21,7 @@ struct delivered_reminder {
   delivered_reminder() {
     message.to = "a";
     message.from = "clocks/a";
+    message.fields = "\x90";
     message.reminder = "ring";
     message.nonce = 7;
     ledger.reminders["ring"] = {.due = due, .nonce = 7};
@@ -54,6 +56,15 @@ TEST_CASE("a reminder that is no longer set is dropped, whatever its time and zo
   SUBCASE("it has been cancelled") { x.ledger.reminders.clear(); }
   CHECK(x.at(due).what == verdict::drop);
   CHECK(x.at(0).what == verdict::drop);
+}
+
+TEST_CASE("a cancellation removes only its own reminder, and is never rejected") {
+  delivered_reminder x;
+  x.message = cancellation_of(x.message);
+  CHECK(x.at(0).what == verdict::cancel);
+  SUBCASE("it has been replaced") { x.ledger.reminders["ring"].nonce = 8; }
+  SUBCASE("it belongs to another key") { x.message.to = "b"; }
+  CHECK(x.at(due).what == verdict::drop);
 }
 
 TEST_CASE("the reminder of another key is rejected, and not taken for a cancelled one") {

@@ -47,6 +47,7 @@ class stored_turns {
   };
 
   bool intercept_reminder(stored_request* x);
+  void cancel(stored_request* x);
   void reschedule(stored_request* x, std::int64_t early_by, std::int64_t now);
   void upgrade_reminder(stored_message& fired, const event_type& event, const schema& own);
   /// Answers `x` in a turn without a handler.

@@ -277,8 +277,12 @@ class partition final : private persister::commit_hook {
   /// Deletes and counts the dead letters that have exceeded their time to live.
   void expire_letters();
   void settle_permanently(std::uint64_t number, std::uint64_t receiver = 0);
-  void remove_letter(std::uint64_t number);
-  void delete_letter(std::uint64_t number, const char* why);
+  /// Returns the key of the letter's row, which the caller has to erase.
+  [[nodiscard]] std::string remove_letter(std::uint64_t number);
+  /// `content`: null if the letter has not been read.
+  void delete_letter(std::uint64_t number, const char* why, const dead_event* content = nullptr);
+  /// If the letter is a one-time reminder, enqueues the message that removes it from its actor.
+  void cancel_reminder_in(const dead_event& letter);
   bool requeue_letter(dead_event& letter);
   void wake_at(tick then);
   void on_alarm();

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/trace_span.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/durable/reminder_cancellation_private.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 #include <coppice/runtime/queue/outbox/inbox_message_private.hpp>
 #include <coppice/runtime/queue/outbox/outbox_polling_private.hpp>
@@ -95,6 +96,12 @@ class reminder_policy final : public inbox_policy {
 
   std::int64_t scan_horizon() const noexcept override { return reminder_horizon(context_.nodes); }
   std::int64_t period_of(std::string_view body) const override { return period_of_message(body); }
+  /// The dead letter of a periodic reminder is only a copy.
+  std::string cancellation_for(std::string_view body) const override {
+    stored_message x;
+    if (!read_value(body, x) || x.reminder.empty() || x.period > 0 || is_cancellation(x)) return {};
+    return row_value(cancellation_of(std::move(x)));
+  }
   reminder_sweep* sweep() noexcept override { return &sweep_; }
 
  private:
