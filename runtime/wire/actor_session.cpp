@@ -34,6 +34,11 @@ constexpr std::size_t most_in_a_row = 64;
 /// A reply that is later than this is no longer awaited.
 constexpr tick late_ms = 1'000;
 
+tick deadline_after(tick now, std::uint64_t left_ms) noexcept {
+  constexpr std::uint64_t most = detail::longest_wait.count();
+  return now + static_cast<tick>(std::min(left_ms, most)) + 1;
+}
+
 // See "Failure flags" in docs/internals/wire.md.
 bool has_flags(request_stage stage) noexcept {
   return stage != request_stage::begun && stage != request_stage::lost;
@@ -214,6 +219,25 @@ void actor_session::refuse(lane on, std::uint32_t correlation, errc code, const 
   send_owed(on, to.bytes());
 }
 
+/// The actors that wait for the answer and handle nothing else meanwhile, nearest first. A caller's
+/// deadline is written only if it precedes those of the request and of all nearer callers.
+void actor_session::put_chain(detail::writer& to, const request& x, tick now) {
+  if (!x.held) return to.array(0);
+  std::size_t length = x.asker() ? 1 : 0;
+  const detail::chain_link* expired = x.chain;
+  for (; expired && expired->until > now; expired = expired->next) ++length;
+  to.array(length);
+  if (x.asker()) put_ref(to, *x.asker(), 0);
+  tick earliest = x.until;
+  for (const detail::chain_link* l = x.chain; l != expired; l = l->next) {
+    const bool is_earlier = l->until < earliest;
+    put_ref(to, *l->who, is_earlier ? 1 : 0);
+    if (!is_earlier) continue;
+    earliest = l->until;
+    to.unsigned_integer(static_cast<std::uint64_t>(earliest - now));
+  }
+}
+
 std::uint32_t actor_session::next_correlation() noexcept {
   std::lock_guard lock{mutex_};
   do ++last_correlation_;
@@ -383,18 +407,9 @@ bool actor_session::on_request(lane on, reader& from) {
   // The chain precedes the event, but the envelope is built from the event: read the chain into a
   // temporary.
   detail::chain_link* chain = nullptr;
-  std::size_t length = 0;
-  bool good = from.array(length);
-  if (good && length > detail::max_call_chain + 1) good = from.fail("a chain of asks is too long");
-  detail::chain_link** last = &chain;
-  for (std::size_t i = 0; good && i < length; ++i) {
-    if (cell_ptr waiting = read(from)) {
-      *last = new detail::chain_link;
-      (*last)->who = std::move(waiting);
-      last = &(*last)->next;
-    }
-    good = from.ok();
-  }
+  bool is_held = false;
+  const tick until = deadline_after(with_.home.clock.now(), left);
+  const bool good = get_chain(from, until, chain, is_held);
   const auto start = from.rest();
   request* x = good ? event->wire->decode_request(from) : nullptr;
   if (!x) {
@@ -409,15 +424,34 @@ bool actor_session::on_request(lane on, reader& from) {
     return false;
   }
   x->chain = chain;
-  x->held = length > 0;
+  x->held = is_held;
   x->remote = true;
   x->seq = correlation;
-  constexpr std::uint64_t most = detail::longest_wait.count();
-  x->until = with_.home.clock.now() + static_cast<tick>(std::min(left, most)) + 1;
-  // The callers' own deadlines do not travel.
-  for (detail::chain_link* l = chain; l; l = l->next) l->until = x->until;
+  x->until = until;
   await_answer(on, *x);
   return pass_on(on, from, start, x);
+}
+
+/// `until`: the request's deadline. The caller owns `chain`, also after a failure.
+bool actor_session::get_chain(reader& from, tick until, detail::chain_link*& chain, bool& is_held) {
+  std::size_t length = 0;
+  if (!from.array(length)) return false;
+  if (length > detail::max_call_chain + 1) return from.fail("a chain of asks is too long");
+  is_held = length > 0;
+  for (detail::chain_link** last = &chain; length > 0; --length) {
+    std::size_t appended = 0;
+    cell_ptr caller = get_ref(from, appended);
+    if (!from.ok()) return false;
+    if (appended > 0) {
+      std::uint64_t left = 0;
+      if (!from.unsigned_integer(left) || !skip_rest(from, appended - 1)) return false;
+      until = std::min(until, deadline_after(with_.home.clock.now(), left));
+    }
+    if (!caller) continue;
+    *last = new detail::chain_link{1, std::move(caller), nullptr, until};
+    last = &(*last)->next;
+  }
+  return true;
 }
 
 bool actor_session::on_reply(reader& from) {

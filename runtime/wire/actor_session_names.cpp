@@ -67,12 +67,20 @@ cell_ptr actor_session::exported(std::uint32_t handle) const {
   return e ? e->who : cell_ptr{};
 }
 
-void actor_session::write(writer& to, cell* x) {
-  const auto kind = [&to](ref_kind k, std::size_t fields) {
-    to.array(fields + 1);
+void actor_session::write(writer& to, cell* x) { put_ref(to, *x, 0); }
+
+cell_ptr actor_session::read(reader& from) {
+  std::size_t appended = 0;
+  cell_ptr found = get_ref(from, appended);
+  return from.ok() && skip_rest(from, appended) ? found : cell_ptr{};
+}
+
+void actor_session::put_ref(writer& to, cell& x, std::size_t appended) {
+  const auto kind = [&to, appended](ref_kind k, std::size_t fields) {
+    to.array(1 + fields + appended);
     to.unsigned_integer(static_cast<std::uint64_t>(k));
   };
-  if (const auto* remote = address_of(*x)) {
+  if (const auto* remote = address_of(x)) {
     const remote_address& at = **remote;
     if (at.peer == &with_) {
       const std::uint64_t known = at.handle.load(std::memory_order_acquire);
@@ -90,13 +98,13 @@ void actor_session::write(writer& to, cell* x) {
     return;
   }
   kind(ref_kind::ours, 4);
-  to.unsigned_integer(export_handle(x));
-  to.unsigned_integer(x->number());
-  to.text(x->path());
-  to.boolean(x->ends_with_incarnation() || x->is_owned());
+  to.unsigned_integer(export_handle(&x));
+  to.unsigned_integer(x.number());
+  to.text(x.path());
+  to.boolean(x.ends_with_incarnation() || x.is_owned());
 }
 
-cell_ptr actor_session::read(reader& from) {
+cell_ptr actor_session::get_ref(reader& from, std::size_t& appended) {
   std::size_t fields = 0;
   std::uint8_t kind = 0;
   if (!from.array(fields)) return {};
@@ -111,18 +119,21 @@ cell_ptr actor_session::read(reader& from) {
     case ref_kind::ours:
       if (fields < 4) return from.fail("a ref has too few fields"), cell_ptr{};
       if (!get_number(from, handle) || !from.unsigned_integer(number) || !get_path(from, path) ||
-          !from.boolean(pinned) || !skip_rest(from, fields - 4))
+          !from.boolean(pinned))
         return {};
+      appended = fields - 4;
       return found_for({}, path, number, pinned, handle);
     case ref_kind::yours:
       if (fields < 1) return from.fail("a ref has too few fields"), cell_ptr{};
-      if (!get_number(from, handle) || !skip_rest(from, fields - 1)) return {};
+      if (!get_number(from, handle)) return {};
+      appended = fields - 1;
       return exported(handle);
     case ref_kind::theirs:
       if (fields < 4) return from.fail("a ref has too few fields"), cell_ptr{};
       if (!from.text(node) || !get_path(from, path) || !from.unsigned_integer(number) ||
-          !from.boolean(pinned) || !skip_rest(from, fields - 4))
+          !from.boolean(pinned))
         return {};
+      appended = fields - 4;
       return found_for(node, path, number, pinned, 0);
   }
   from.fail("a ref of an unknown kind");

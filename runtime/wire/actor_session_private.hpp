@@ -43,6 +43,8 @@ class actor_session final : public detail::ref_port {
   void flush_soon() noexcept;
   void write(detail::writer& to, cell* x) override;
   cell_ptr read(detail::reader& from) override;
+  /// Writes the wait chain of a request that is sent at `now`.
+  void put_chain(detail::writer& to, const detail::request& x, tick now);
 
   /// Allocates an id for an ask that is about to be written.
   std::uint32_t next_correlation() noexcept;
@@ -163,6 +165,10 @@ class actor_session final : public detail::ref_port {
   bool on_relation(message_kind what, detail::reader& from);
   bool on_signal(detail::reader& from);
   bool on_ended(detail::reader& from);
+  /// `appended`: the number of further fields in the ref's array, which the caller writes or reads.
+  void put_ref(detail::writer& to, cell& x, std::size_t appended);
+  cell_ptr get_ref(detail::reader& from, std::size_t& appended);
+  bool get_chain(detail::reader& from, tick until, detail::chain_link*& chain, bool& is_held);
   cell_ptr found_for(std::string_view node, std::string_view path, std::uint64_t number,
                      bool pinned, std::uint32_t handle);
   void look_up();

@@ -304,19 +304,7 @@ bool proxy::forward_event(node* x) {
     correlation = with_->next_correlation();
     to.unsigned_integer(correlation);
     to.unsigned_integer(static_cast<std::uint64_t>(std::max<tick>(left, 0)));
-    // The actors that wait for the answer and handle nothing else meanwhile, nearest first.
-    std::size_t length = 0;
-    const detail::chain_link* expired = r->chain;
-    if (r->held) {
-      length = r->asker() ? 1 : 0;
-      for (; expired && expired->until > now(); expired = expired->next) ++length;
-    }
-    to.array(length);
-    if (r->held) {
-      if (r->asker()) with_->write(to, r->asker());
-      for (const detail::chain_link* l = r->chain; l != expired; l = l->next)
-        with_->write(to, l->who.get());
-    }
+    with_->put_chain(to, *r, now());
   }
   put_event(to, *x, w);
   const bool awaited = asks && to.ok();

@@ -88,7 +88,7 @@ TEST_CASE("an ask for an actor that is not there is told stopped, and once it is
   CHECK(s.ask(s.far(), take{1}).value().pieces == 9);
 }
 
-TEST_CASE("an address that has ended is gone, for good") {
+TEST_CASE("an address that has ended is gone") {
   shop s;
   const auto here = s.open();
   s.connect();
@@ -383,6 +383,47 @@ TEST_CASE("two nodes' actors that ask each other are told of the cycle, with its
   REQUIRE(!r);
   CHECK(r.error().message().find("cycle") != std::string::npos);
   CHECK(r.error().message().find("/ring") != std::string::npos);
+}
+
+TEST_CASE("a caller whose ask has timed out closes no cycle through another node") {
+  struct link_in_chain : actor<go> {
+    link_in_chain(ref<go> next, std::chrono::milliseconds delay, std::chrono::milliseconds timeout,
+                  std::string* outcome)
+        : next_(std::move(next)), delay_(delay), timeout_(timeout), outcome_(outcome) {}
+    task<result<left>> on(const go&) {
+      if (std::exchange(has_asked_, true)) co_return left{1};
+      auto before = pause(delay_);
+      co_await before;
+      auto asked = ask(next_, go{}, timeout_);
+      auto answer = co_await asked;
+      auto after = pause(1s);
+      co_await after;
+      *outcome_ = answer ? "ok" : name(answer.error().code());
+      co_return answer;
+    }
+    ref<go> next_;
+    std::chrono::milliseconds delay_, timeout_;
+    bool has_asked_ = false;
+    std::string* outcome_;
+  };
+  // first -> second -> beta:/last -> first
+  const auto outcome_of_last = [](std::chrono::milliseconds first_timeout) {
+    std::string outcome;
+    stage s;
+    s.connect();
+    auto& here = s.alpha.run.system();
+    s.beta.run.system().spawn<link_in_chain>({.id = "last"}, s.beta.at<go>("alpha:/first"), 300ms,
+                                             5s, &outcome);
+    std::string other;
+    const ref<go> second =
+        here.spawn<link_in_chain>({.id = "second"}, s.alpha.at<go>("beta:/last"), 0ms, 5s, &other);
+    s.alpha.run.send(here.spawn<link_in_chain>({.id = "first"}, second, 0ms, first_timeout, &other),
+                     go{});
+    s.advance(6s);
+    return outcome;
+  };
+  CHECK(outcome_of_last(100ms) == "ok");
+  CHECK(outcome_of_last(1s) == "cycle");
 }
 
 // ---- incarnations of nodes, and of builds -----------------------------------------------------

@@ -3,6 +3,7 @@
 #include "golden.hpp"
 #include "wire_shop.hpp"
 
+#include <coppice/actors/delegate.hpp>
 #include <coppice/runtime/wire/handshake.hpp>
 
 #include <doctest/doctest.h>
@@ -208,6 +209,44 @@ TEST_CASE("a node and one of the first release understand each other, whoever of
   play answers;
   CHECK(golden::text(answers.alone("beta", released)) == "");
   CHECK(answers.s.notes == lines{"hello", "mirror from /store"});
+}
+
+TEST_CASE("a caller's deadline and a delegated refusal are appended as in release 0.8") {
+  struct caller : actor<take> {
+    caller(ref<take> next, std::chrono::milliseconds timeout) : next_(next), timeout_(timeout) {}
+    task<result<left>> on(const take& t) {
+      auto asked = ask(next_, t, timeout_);
+      auto answer = co_await asked;
+      co_return answer;
+    }
+    ref<take> next_;
+    std::chrono::milliseconds timeout_;
+  };
+  struct forwarder : actor<take> {
+    explicit forwarder(ref<take> next) : next_(next) {}
+    void on(const take& t, reply_slot<left> slot) { delegate(*this, next_, t, std::move(slot)); }
+    ref<take> next_;
+  };
+  shop s;
+  const auto closed = s.open();
+  s.beta.run.system().stop(closed);
+  s.beta.run.system().spawn<forwarder>({.id = "forwarder"}, ref<take>{closed});
+  s.connect();
+  auto& here = s.alpha.run.system();
+  const ref<take> inner = here.spawn<caller>({.id = "b"}, s.alpha.at<take>("beta:/forwarder"), 1s);
+  s.alpha.run.send(here.spawn<caller>({.id = "a"}, inner, 100ms), take{1});
+  lines said{"- appended in 0.8"};
+  for (int round = 0; round < 2; ++round) {
+    s.alpha.run.run_until_idle();
+    said.push_back(play::describe("alpha", s.alpha.out->messages.at(0)));
+    s.deliver(s.alpha, s.beta);
+    s.beta.run.run_until_idle();
+    said.push_back(play::describe("beta", s.beta.out->messages.at(0)));
+    s.deliver(s.beta, s.alpha);
+  }
+  golden::keep("appended", said);
+  CHECK(golden::text(golden::without_sentences(said)) ==
+        golden::text(golden::without_sentences(golden::part("appended"))));
 }
 
 TEST_CASE("frames and handshakes are those of the first release, byte by byte") {
