@@ -440,7 +440,7 @@ bool actor_session::get_chain(reader& from, tick until, detail::chain_link*& cha
   is_held = length > 0;
   for (detail::chain_link** last = &chain; length > 0; --length) {
     std::size_t appended = 0;
-    cell_ptr caller = get_ref(from, appended);
+    cell_ptr caller = get_ref(from, appended, ref_use::runtime);
     if (!from.ok()) return false;
     if (appended > 0) {
       std::uint64_t left = 0;
@@ -481,13 +481,14 @@ bool actor_session::on_failure(reader& from) {
   cause_ptr why;
   if (!get_number(from, correlation) || !get_number(from, code) || !get_causes(from, why))
     return false;
+  const request_stage stage = take_stage(from);
+  if (known_code(code) == errc::gone && stage == request_stage::waiting && why && !why->because)
+    with_.doubt(why->where);
   request* x = withdraw_for_failure(correlation);
   if (!x) return true;
-  x->stage = take_stage(from);
+  x->stage = stage;
   x->delegated_stage = take_stage(from);
   if (!knows_kinds_) why = detail::older_errors::from_peer(why);
-  if (known_code(code) == errc::gone && !x->may_have_run() && why && !why->because)
-    with_.doubt(why->where);
   detail::answer_failed(x, known_code(code), std::move(why));
   return true;
 }
@@ -565,6 +566,7 @@ void actor_session::close(std::string_view why) {
 
 void actor_session::time(tick now) {
   deliver_late_replies();
+  report_ended_addresses();
   if (backlog_.empty()) recent_ = {};  // it may have ended, and keep others alive
   std::vector<late_end> ends;
   std::vector<request*> late;

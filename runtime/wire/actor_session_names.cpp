@@ -24,6 +24,8 @@ constexpr std::size_t longest_table = 1'024;
 /// Concurrent lookups per peer: all peers together stay far below the limit on pending asks of the
 /// directory's actor.
 constexpr std::size_t most_look_ups = 32;
+/// How many handles each call of `time` checks for ended addresses.
+constexpr std::size_t handles_per_round = 1'024;
 /// How long an actor's end notice may wait for the messages that it sent earlier.
 constexpr tick longest_wait_ms = 1'000;
 
@@ -69,9 +71,11 @@ cell_ptr actor_session::exported(std::uint32_t handle) const {
 
 void actor_session::write(writer& to, cell* x) { put_ref(to, *x, 0); }
 
-cell_ptr actor_session::read(reader& from) {
+cell_ptr actor_session::read(reader& from) { return get_ref(from, ref_use::program); }
+
+cell_ptr actor_session::get_ref(reader& from, ref_use use) {
   std::size_t appended = 0;
-  cell_ptr found = get_ref(from, appended);
+  cell_ptr found = get_ref(from, appended, use);
   return from.ok() && skip_rest(from, appended) ? found : cell_ptr{};
 }
 
@@ -104,7 +108,7 @@ void actor_session::put_ref(writer& to, cell& x, std::size_t appended) {
   to.boolean(x.ends_with_incarnation() || x.is_owned());
 }
 
-cell_ptr actor_session::get_ref(reader& from, std::size_t& appended) {
+cell_ptr actor_session::get_ref(reader& from, std::size_t& appended, ref_use use) {
   std::size_t fields = 0;
   std::uint8_t kind = 0;
   if (!from.array(fields)) return {};
@@ -122,7 +126,7 @@ cell_ptr actor_session::get_ref(reader& from, std::size_t& appended) {
           !from.boolean(pinned))
         return {};
       appended = fields - 4;
-      return found_for({}, path, number, pinned, handle);
+      return found_for({}, path, number, pinned, handle, use);
     case ref_kind::yours:
       if (fields < 1) return from.fail("a ref has too few fields"), cell_ptr{};
       if (!get_number(from, handle)) return {};
@@ -134,7 +138,7 @@ cell_ptr actor_session::get_ref(reader& from, std::size_t& appended) {
           !from.boolean(pinned))
         return {};
       appended = fields - 4;
-      return found_for(node, path, number, pinned, 0);
+      return found_for(node, path, number, pinned, 0, use);
   }
   from.fail("a ref of an unknown kind");
   return {};
@@ -143,14 +147,15 @@ cell_ptr actor_session::get_ref(reader& from, std::size_t& appended) {
 /// Resolves a ref from the peer. `node` empty: the ref names one of the peer's own actors. If it
 /// cannot be resolved, reports that and returns an empty ref.
 cell_ptr actor_session::found_for(std::string_view node, std::string_view path,
-                                  std::uint64_t number, bool pinned, std::uint32_t handle) {
+                                  std::uint64_t number, bool pinned, std::uint32_t handle,
+                                  ref_use use) {
   cell_ptr found;
   if (pinned && number == 0) {
     with_.violation("a pinned ref does not identify its actor");
     return {};
   }
   if (counterpart* const at = node.empty() ? &with_ : with_.space.peer(node)) {
-    found = at->proxy_for(path, number, pinned, &with_);
+    found = at->proxy_for(path, number, pinned, &with_, use == ref_use::program);
     if (found && handle) (*address_of(*found))->told(number_, handle);
   } else if (node != with_.options.node) {
     with_.violation("a ref names a node that is not in this node's cluster file");
@@ -257,6 +262,28 @@ void actor_session::say_ended(std::uint32_t correlation) {
   say_gone(correlation);
 }
 
+/// A one-way message gets no refusal, so the peer would otherwise keep sending to an address that
+/// has ended, and never find its path's next actor. Earlier releases ignore the unrequested
+/// failure.
+void actor_session::report_ended_addresses() {
+  std::vector<std::pair<std::uint32_t, cell_ptr>> ended;
+  {
+    std::lock_guard lock{mutex_};
+    ended = handles_.unreported_ends(handles_per_round);
+  }
+  for (const auto& [handle, who] : ended) {
+    draft to{message_kind::failure, this};
+    to.unsigned_integer(0);
+    to.unsigned_integer(static_cast<std::uint64_t>(errc::gone));
+    put_causes(to, make_cause("the address has ended", who->path()), with_.options.node);
+    to.boolean(true);
+    if (send(lane::user, to.bytes()) == outlet::outcome::full) break;
+    std::lock_guard lock{mutex_};
+    handles_.mark_reported(handle, *who);
+  }
+  if (!ended.empty()) flush_soon();
+}
+
 /// This notifies its remote watchers, and its earlier messages to them may be in either lane.
 void actor_session::say_gone(std::uint32_t correlation) {
   draft to{message_kind::unresolved, this};
@@ -337,8 +364,9 @@ bool actor_session::on_resolved(reader& from) {
     return good;
   }
   remote_address& at = **address_of(*who);
-  std::uint64_t unknown = 0;  // an actor that was looked up by its number has no other
-  at.number.compare_exchange_strong(unknown, number, std::memory_order_relaxed);
+  // An actor that was looked up by its number has no other, but its successor has.
+  std::uint64_t replaced = at.gone && !at.pinned ? at.number.load() : 0;
+  at.number.compare_exchange_strong(replaced, number, std::memory_order_relaxed);
   at.told(number_, handle);
   tell(*who, n);
   return true;

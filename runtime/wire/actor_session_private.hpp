@@ -87,6 +87,10 @@ class actor_session final : public detail::ref_port {
   bool decode_some();
 
  private:
+  enum class ref_use : std::uint8_t {
+    program,  ///< in an event or a reply, so an actor may keep it
+    runtime  ///< in a wait chain, a watch or a link
+  };
   /// Sends replies back on the lane on which their requests arrived.
   struct answers final : detail::answer_sink {
     answers(actor_session& c, lane l) : of(c), on(l) {}
@@ -167,10 +171,11 @@ class actor_session final : public detail::ref_port {
   bool on_ended(detail::reader& from);
   /// `appended`: the number of further fields in the ref's array, which the caller writes or reads.
   void put_ref(detail::writer& to, cell& x, std::size_t appended);
-  cell_ptr get_ref(detail::reader& from, std::size_t& appended);
+  cell_ptr get_ref(detail::reader& from, std::size_t& appended, ref_use use);
+  cell_ptr get_ref(detail::reader& from, ref_use use);
   bool get_chain(detail::reader& from, tick until, detail::chain_link*& chain, bool& is_held);
   cell_ptr found_for(std::string_view node, std::string_view path, std::uint64_t number,
-                     bool pinned, std::uint32_t handle);
+                     bool pinned, std::uint32_t handle, ref_use use);
   void look_up();
   void looked_up(const wanted& x, const cell_ptr& found, bool sure);
   /// Stores the target actor and event type of an incoming message in `recent_`, as far as they are
@@ -180,6 +185,7 @@ class actor_session final : public detail::ref_port {
   void answer(lane on, detail::request* x) noexcept;
   outlet::outcome reply(lane on, detail::request& x);
   void announce(lane on, std::uint32_t correlation, const cell_ptr& who);
+  void report_ended_addresses();
   void say_ended(std::uint32_t correlation);
   void say_gone(std::uint32_t correlation);
   void say_unresolved(lane on, std::uint32_t correlation, errc code, std::string_view why);

@@ -47,7 +47,7 @@ void actor_session::expect_no_ends(const cell& watcher, const cell& proxy) noexc
 bool actor_session::on_relation(message_kind what, reader& from) {
   std::uint32_t to = 0, incarnation = 0;
   if (!get_number(from, to)) return false;
-  const cell_ptr other = read(from);
+  const cell_ptr other = get_ref(from, ref_use::runtime);
   if (!from.ok()) return false;
   if (what == message_kind::watch && !get_number(from, incarnation)) return false;
   bool pinned = false;

@@ -21,14 +21,15 @@ class counterpart {
 
   /// The proxy for a remote actor. `number` zero: whichever actor has the path. Empty: there are
   /// too many proxies. `by`: the node that named it; refs from third nodes may fill half of the
-  /// table.
+  /// table. `is_kept`: an actor may keep the ref, so a pinned one must never lead to a successor.
   cell_ptr proxy_for(std::string_view path, std::uint64_t number, bool pinned,
-                     const counterpart* by = nullptr);
-  /// Returns the address's number. If it has none yet, only its node's reply may now set it.
-  std::uint64_t begin_asking(remote_address& at);
+                     const counterpart* by = nullptr, bool is_kept = false);
+  /// Returns the number to look up, or zero for the path's current address. If the address has no
+  /// number yet, only its node's reply may now set it.
+  std::uint64_t begin_asking(remote_address& at, bool wants_successor);
   /// The existing proxies, such as one by path and one by ref.
   std::vector<cell_ptr> known_proxies(std::string_view path, std::uint64_t number) const;
-  /// Makes the path-bound proxy of `node:/path`, if any, check whether its address has ended.
+  /// Makes the path-bound proxies of `node:/path` check whether their addresses have ended.
   void doubt(std::string_view place) const;
   /// Notifies `who` when the send buffer has space. It must try once more after this call, because
   /// space may have been freed meanwhile.

@@ -252,9 +252,16 @@ counterpart::counterpart(exchange& of, detail::core& core_of_home, const exchang
       proxies(given.limits.remote_addresses, given.limits.remote_addresses * usual_path) {}
 
 cell_ptr counterpart::proxy_for(std::string_view path, std::uint64_t number, bool pinned,
-                                const counterpart* by) {
+                                const counterpart* by, bool is_kept) {
   std::unique_lock lock{guard};
-  if (cell_ptr known = proxies.find(path, number, pinned)) return known;
+  if (cell_ptr known = proxies.find(path, number, pinned)) {
+    remote_address& at = **address_of(*known);
+    if (!pinned || !is_kept || at.pinned) return known;
+    // Programs compare such a ref with their path-bound one, so the two share a proxy, unless that
+    // may already be looking for a successor.
+    if (!at.gone) at.serves_pinned_ref = true;
+    if (at.serves_pinned_ref) return known;
+  }
   if (!proxies.has_room(path, pinned, by && by != this ? 2 : 1)) {
     crowded = true;
     return {};
@@ -275,9 +282,10 @@ cell_ptr counterpart::proxy_for(std::string_view path, std::uint64_t number, boo
   return made;
 }
 
-std::uint64_t counterpart::begin_asking(remote_address& at) {
+std::uint64_t counterpart::begin_asking(remote_address& at, bool wants_successor) {
   std::lock_guard lock{guard};
   at.asked = true;
+  if (wants_successor && !at.serves_pinned_ref) return 0;
   return at.number.load(std::memory_order_relaxed);
 }
 
@@ -290,9 +298,9 @@ std::vector<cell_ptr> counterpart::known_proxies(std::string_view path,
 void counterpart::doubt(std::string_view place) const {
   if (!place.starts_with(name + ':')) return;
   std::unique_lock lock{guard};
-  const cell_ptr bound = proxies.find(place.substr(name.size() + 1), 0, false);
+  const std::vector<cell_ptr> bound = proxies.bound_to(place.substr(name.size() + 1));
   lock.unlock();
-  if (bound) tell(*bound, new proxy_event{proxy_event::about::doubted});
+  tell_each(bound, proxy_event::about::doubted, nullptr, {});
 }
 
 bool counterpart::anything_waits() const {
@@ -342,6 +350,7 @@ void counterpart::renew(proxy_event::about what, const actor_session_ptr& with,
       remote_address& at = **address_of(*x);
       at.number.store(0, std::memory_order_relaxed);
       at.gone = false;
+      at.serves_pinned_ref = false;
     }
   }
   tell_each(ended, what, with, text);

@@ -24,7 +24,10 @@ std::uint32_t handle_table::tell_of(detail::cell* x, const std::vector<bool>* al
   }
   entry& e = entries_[handle - 1];
   for (std::uint64_t& uses : e.uses) ++uses;
-  if (allowed) e.allowed = *allowed;
+  if (allowed) {
+    e.allowed = *allowed;
+    e.is_resolved = true;
+  }
   return handle;
 }
 
@@ -43,6 +46,23 @@ detail::cell_ptr handle_table::give_back(std::uint32_t handle, lane on, std::uin
   handles_.erase(e.who.get());
   free_.push_back(handle);
   return std::exchange(e, {}).who;
+}
+
+std::vector<std::pair<std::uint32_t, detail::cell_ptr>> handle_table::unreported_ends(
+    std::size_t count) {
+  std::vector<std::pair<std::uint32_t, detail::cell_ptr>> ended;
+  for (count = std::min(count, entries_.size()); count > 0; --count) {
+    last_checked_ = last_checked_ % entries_.size() + 1;
+    const entry& e = entries_[last_checked_ - 1];
+    if (e.is_resolved && !e.is_end_reported && e.who->state() == detail::cell_state::ended)
+      ended.emplace_back(static_cast<std::uint32_t>(last_checked_), e.who);
+  }
+  return ended;
+}
+
+void handle_table::mark_reported(std::uint32_t handle, const detail::cell& x) noexcept {
+  if (const entry* const e = find(handle); e && e->who.get() == &x)
+    entries_[handle - 1].is_end_reported = true;
 }
 
 }  // namespace coppice::wire

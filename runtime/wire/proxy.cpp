@@ -107,13 +107,19 @@ class proxy final : public proxy_base {
   void begin_going();
   void become_gone();
   void end_if_unrelated();
+  void check_doubt();
   void give_back();
   /// Its node has been asked to say so behind all that the actor has sent.
   bool is_going() const { return ending_ && state_ == state::asked; }
+  /// The target has ended, and the next actor with its path takes its place.
+  bool wants_successor() const {
+    return is_gone() && !ending_ && !at_->pinned && !at_->serves_pinned_ref;
+  }
 
   actor_session_ptr with_;
   bool cut_off_ = false;
   bool ending_ = false;  ///< the address has ended, and not all have been told
+  bool is_doubted_ = false;  ///< the address may have ended, and its node has not been asked
   std::string why_;  ///< it is cut off
   std::vector<table_entry> table_;
   std::vector<way_for> ways_;
@@ -158,8 +164,8 @@ bool proxy::resolve(bool anew) {
   if (!correlation) return false;
   draft to{message_kind::resolve, with_.get()};
   to.unsigned_integer(correlation);
-  to.unsigned_integer(anew ? 0 : handle_now());
-  to.unsigned_integer(at_->peer->begin_asking(*at_));
+  to.unsigned_integer(anew || is_doubted_ || is_gone() ? 0 : handle_now());
+  to.unsigned_integer(at_->peer->begin_asking(*at_, wants_successor()));
   to.text(at_->path);
   if (!send(to.bytes())) {
     with_->withdraw_resolve(correlation);
@@ -167,6 +173,7 @@ bool proxy::resolve(bool anew) {
     return false;
   }
   state_ = state::asked;
+  is_doubted_ = false;
   return true;
 }
 
@@ -378,7 +385,7 @@ bool proxy::forward_end(node* x) {
 bool proxy::forward_signal(node* x) {
   const exit_signal& s = static_cast<notice_node<exit_signal>*>(x)->value;
   if (s.linked) std::erase_if(links_, [&](const cell_ptr& l) { return l->number() == s.number; });
-  if (state_ != state::ready && !is_absent()) {
+  if (state_ != state::ready && !is_absent() && !(s.linked && wants_successor())) {
     resolve();
     return false;
   }
@@ -453,7 +460,8 @@ bool proxy::reach(node* x) {
 
 void proxy::control_from(control_node& c) {
   cell* other = c.from.get();
-  const bool refuses = is_gone() && !is_going();
+  const bool may_find_successor = wants_successor() && with_ && !is_absent();
+  const bool refuses = is_gone() && !is_going() && !may_find_successor;
   switch (c.what) {
     case control::watch: {
       const watcher w{c.from, c.incarnation};
@@ -493,7 +501,8 @@ void proxy::control_from(control_node& c) {
       break;
     case control::signal:
       if (c.flag) drop_link(c.from);
-      if (is_gone() || is_absent() || (!with_ && cut_off_) || !keep_signal(c)) break;
+      if (is_gone() && (c.flag || !may_find_successor)) break;
+      if (is_absent() || (!with_ && cut_off_) || !keep_signal(c)) break;
       if (with_ && state_ == state::ready) send_signals();
       else if (with_) resolve();
       break;
@@ -547,7 +556,7 @@ void proxy::give_back() {
   with_->flush_soon();
 }
 
-/// An address by path outlives its node's incarnation: whatever has the path in the next one is
+/// An address by path outlives its actor and its node's incarnation: whatever has the path next is
 /// meant. Until then it is gone.
 void proxy::end_address(const exit_reason& why) {
   if (with_)
@@ -571,17 +580,27 @@ void proxy::begin_going() {
 void proxy::become_gone() {
   ending_ = true;
   become_absent_for_good();
-  go_on();
   end_if_unrelated();
+  go_on();
 }
 
 void proxy::end_if_unrelated() {
-  if (!ending_ || is_going() || !watchers_.empty() || !links_.empty()) return;
+  if (!ending_) return check_doubt();
+  if (is_going() || !watchers_.empty() || !links_.empty()) return;
   ending_ = false;
   give_back();
+  if (wants_successor()) forget_target();
   if (!at_->pinned) return;
   at_->peer->forget(*cell_);
   cell_->stop(exit_reason::normal(), 0, true);
+}
+
+/// Waits for watchers and links, which learn of an end themselves, and with its real reason.
+void proxy::check_doubt() {
+  if (!is_doubted_ || !with_ || state_ != state::ready || !watchers_.empty() || !links_.empty())
+    return;
+  forget_target();
+  resolve();
 }
 
 void proxy::forget_target() {
@@ -598,7 +617,7 @@ void proxy::hear(proxy_event& n) {
     case proxy_event::about::began:
       with_ = std::move(n.with);
       cut_off_ = false;
-      if (is_gone()) {
+      if (is_gone() && !wants_successor()) {
         go_on();
         break;
       }
@@ -647,6 +666,7 @@ void proxy::hear(proxy_event& n) {
         become_gone();
         break;
       }
+      if (wants_successor()) at_->gone = false;
       table_ = std::move(n.table);
       ways_.clear();
       ways_.reserve(table_.size() + 8);
@@ -663,6 +683,12 @@ void proxy::hear(proxy_event& n) {
         break;
       }
       at_->asked = false;
+      if (n.code == errc::stopped && wants_successor()) {
+        become_absent({errc::gone, dead_letter_reason::gone, "the address has ended"});
+        lose(reason(exit_reason::kind::noproc, absence_.why), true);
+        go_on();
+        break;
+      }
       become_absent(
           {n.code,
            n.code == errc::denied ? dead_letter_reason::denied : dead_letter_reason::stopped,
@@ -679,11 +705,8 @@ void proxy::hear(proxy_event& n) {
       else if (with_ && wants_target()) resolve();
       break;
     case proxy_event::about::doubted:
-      // Until this proxy is gone, `at` returns it instead of one for the path's next actor.
-      // Watchers and links learn of the end themselves.
-      if (!with_ || state_ != state::ready || wants_target()) break;
-      forget_target();
-      resolve(true);
+      is_doubted_ = true;
+      check_doubt();
       break;
     case proxy_event::about::time:
       if (state_ != state::absent || !wants_target()) break;

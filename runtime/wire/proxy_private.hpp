@@ -59,8 +59,11 @@ struct remote_address {
     uses.store(same ? uses.load(std::memory_order_relaxed) + 1 : 1, std::memory_order_relaxed);
     handle.store(now, std::memory_order_release);
   }
-  /// Its target has ended, and it has no target until the target's node restarts.
+  /// Its target has ended, and it has found no other.
   std::atomic<bool> gone{false};
+  /// Not `pinned`, but a pinned ref in an event has led to this proxy. It therefore looks for no
+  /// other target until the target's node restarts.
+  std::atomic<bool> serves_pinned_ref{false};
 
   std::string place() const { return node + ':' + path; }
 };
@@ -84,7 +87,7 @@ struct proxy_event : detail::control_node {
     unresolved,
     going,  ///< it has ended; what it has sent may still be in flight, in the other lane
     gone,
-    doubted,  ///< an address with its path has refused a request as `gone`
+    doubted,  ///< an address with its path has ended, or has refused a request as `gone`
     time,
     sweep,
     add_link,

@@ -103,6 +103,13 @@ std::vector<cell_ptr> proxy_table::standing_for(std::string_view path, std::uint
   return found;
 }
 
+std::vector<cell_ptr> proxy_table::bound_to(std::string_view path) const {
+  std::vector<cell_ptr> found;
+  const auto [first, last] = by_path_.equal_range(path);
+  for (auto i = first; i != last; ++i) found.push_back(i->second);
+  return found;
+}
+
 std::vector<cell_ptr> proxy_table::all() const {
   std::vector<cell_ptr> everyone;
   everyone.reserve(size());

@@ -39,6 +39,8 @@ class proxy_table {
 
   /// All that represent the actor of that number; zero: those of which it is not known.
   std::vector<cell_ptr> standing_for(std::string_view path, std::uint64_t number) const;
+  /// All that are not pinned and have this path.
+  std::vector<cell_ptr> bound_to(std::string_view path) const;
   std::vector<cell_ptr> all() const;
   std::size_t size() const noexcept { return by_path_.size() + pinned_.size(); }
 

@@ -238,7 +238,7 @@ TEST_CASE("a path leads to a child's successor once a request has found the chil
   CHECK(b.ask(1, old, inquiry{}).error().code() == errc::gone);
   b.run.advance(100ms);
   CHECK(b.ask(1, by_path(), inquiry{}));
-  CHECK_FALSE(b.ask(1, old, inquiry{}));
+  CHECK(b.ask(1, old, inquiry{}));
 }
 
 TEST_CASE("a drain waits for the requests that a parent has delegated to its child") {

@@ -411,7 +411,9 @@ TEST_CASE("that an actor elsewhere is gone is taken once of each watch, however 
   forged s;
   for (int i = 0; i < 1'000; ++i) s.hear_ended(1, true);
   s.resume();
-  CHECK(s.told == std::vector<std::string>{"ended #1 failed", "ended #0 noproc"});
+  s.beta.run.system().stop(s.here);  // which the next watch has found at the path
+  s.settle();
+  CHECK(s.told == std::vector<std::string>{"ended #1 failed", "ended #1 shutdown"});
 }
 
 TEST_CASE("an end that a former incarnation of the watcher is told of leaves the new one's watch") {
