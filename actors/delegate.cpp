@@ -43,7 +43,7 @@ std::optional<error> prepare_delegation(const cell& from, const cell* to, reques
     return refuse(errc::limit, "the request was delegated more than " +
                                    std::to_string(max_delegations) + " times: look for a loop");
   if (x.held && !inherit_chain(x, original)) return chain_too_long(from);
-  if (waits_for(*to, x))
+  if (waits_for(*to, x) && !decides_cycle_itself(*to, x))
     return refuse(errc::cycle, "a cycle of asks: " + to->path() + " waits for this answer");
   return std::nullopt;
 }
@@ -71,7 +71,12 @@ void delegation::send(cell& from, cell* to, request* x, const request& original)
     ++from.find_ownership()->delegated;
   }
   const std::optional<error> why = prepare_delegation(from, to, *x, original);
-  if (!why) return to->ask(x);
+  if (!why) {
+    const cell_ptr doubtful{waits_for(*to, *x) ? to : nullptr};
+    to->ask(x);
+    if (doubtful) doubtful->tell(control::refuse_cycles);
+    return;
+  }
   record_error_reply(from, original, *why);
   x->stage = request_stage::begun;  // the forwarder has failed, and no receiver has refused
   answer_failed(x, why->code(), why->why());

@@ -39,7 +39,8 @@ batch(actors executor lane metric_registry pool processors rate_limit result run
       load_shedder slice search_budget timer_queue wheel codec_golden reader writer)
 batch(actors address ask mailbox metrics timer turn exit_order link watch event logging_page shape)
 batch(actors coroutine coroutines_page cycle failure probe ref weight)
-batch(actors delegate finished_caller patterns_page relation_set reply_set starvation)
+batch(actors delegate finished_caller patterns_page relation_set reply_set starvation room
+      reserve_ledger)
 batch(actors backlog early_wake fairness queue_claim many_actors overflow_advice wait_shelves)
 batch(actors outside deferred_work stress missing_threads own_thread eventually codec_peers
       busy_workers)
@@ -50,7 +51,7 @@ batch(supervision address arguments auto_shutdown backoff call_order calls child
       failure_account)
 batch(supervision group guard ignore restart shutdown subtree supervision_otp tree mode overload
       pending_asks pool_scaling)
-batch(supervision owned_children owned_page postpone long_chain)
+batch(supervision owned_children owned_page postpone long_chain burst)
 
 batch(config digest formats golden keys ranges read reference rules secret store toml url warnings
       settings)
@@ -121,7 +122,7 @@ batch(simulation modes outbox overload contested_queue quarantine announcement d
       new_build contested_key replaced_process established_children)
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model)
 batch(simulation placement placement_chaos)
-batch(simulation follow remote_room collector zone)
+batch(simulation follow remote_room collector zone family_move)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers uploader progress)

@@ -42,6 +42,10 @@ bool is_waiting_caller(const cell& who, const request& r) noexcept {
   return request_of_caller(who, r).has_value();
 }
 
+bool decides_cycle_itself(const cell& who, const request& r) noexcept {
+  return request_of_caller(who, r).value_or(0) != 0 && !who.type().proxy && !who.type().process;
+}
+
 bool waits_for(const cell& who, const request& r) noexcept {
   if (who.type().is_interleaved && who.type().is_interleaved(r.type->event)) return false;
   return is_waiting_caller(who, r);
@@ -57,9 +61,8 @@ cause_ptr cell::cycle_with(const cell& to, const event_type& event, bool* may_be
   if (!turn_ || (to.type_->is_interleaved && to.type_->is_interleaved(&event))) return nullptr;
   if (&to == this) return cycle(path() + " -> " + path());
   const request* const r = request_of(turn_);
-  const std::optional<std::uint32_t> seq = r ? request_of_caller(to, *r) : std::nullopt;
-  if (!seq) return nullptr;
-  if (!may_be_cycle || *seq == 0 || to.type_->proxy || to.type_->process)
+  if (!r || !is_waiting_caller(to, *r)) return nullptr;
+  if (!may_be_cycle || !decides_cycle_itself(to, *r))
     return cycle(callers_since(to, *r) + path() + " -> " + to.path());
   *may_be_cycle = true;
   return nullptr;

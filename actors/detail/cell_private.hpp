@@ -135,6 +135,9 @@ struct system_passes {
 /// Like `add_asker_to_chain`, but leaves the request as it is if the chain is too long.
 bool try_add_asker_to_chain(request& x);
 
+/// Whether a caller of `r` can tell exactly if it still waits; see `control::refuse_cycles`.
+bool decides_cycle_itself(const cell& who, const request& r) noexcept;
+
 struct slot_token;
 
 /// What few cells need; made on first use.

@@ -70,8 +70,8 @@ TEST_CASE("a mailbox that is full of large messages names mailbox_bytes instead 
   CHECK_FALSE(mentions(advice, "`capacity`"));
 }
 
-TEST_CASE("too many postponed messages do not recommend room, which does not wait for them") {
+TEST_CASE("too many postponed messages recommend room, which waits for them") {
   const std::string advice = advice_for({.id = "journal", .capacity = 3}, 0, true);
   CHECK(mentions(advice, "postponed"));
-  CHECK_FALSE(mentions(advice, "`room`"));
+  CHECK(mentions(advice, "`room`"));
 }

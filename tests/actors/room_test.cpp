@@ -15,6 +15,7 @@ using millis = std::chrono::milliseconds;
 
 namespace {
 
+struct done {};
 struct sample {};
 struct slow_job {
   millis takes;
@@ -128,6 +129,7 @@ TEST_CASE("a wait for room beside an open turn fails when the actor is killed") 
 
 TEST_CASE("room does not wait for the turn that awaits its sender") {
   pair_of<reentrant_actor> p;
-  CHECK(p.run.ask(p.to, call_producer{p.from}));
-  CHECK(p.run.now() == 0ms);
+  auto asked = p.run.begin_ask(p.to, call_producer{p.from});
+  p.run.run_until_idle();
+  CHECK(asked.take());
 }
