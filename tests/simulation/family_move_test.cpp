@@ -34,11 +34,14 @@ struct chore {
   static constexpr auto key = &chore::id;
   using reply = done;
 };
+struct location {
+  std::uint32_t node = 0;
+};
 struct locate {
   static constexpr std::string_view name = "family.locate";
   std::string id = "a";
   static constexpr auto key = &locate::id;
-  using reply = std::uint32_t;
+  using reply = location;
 };
 struct lock_door {
   static constexpr std::string_view name = "family.lock_door";
@@ -62,10 +65,10 @@ struct setup {
 
 class silent : public actor<never> {
  public:
-  void on(const never&, reply_slot<done> slot) { slot_ = std::move(slot); }
+  void on(const never&, reply_slot<done> slot) { slot_.emplace(std::move(slot)); }
 
  private:
-  reply_slot<done> slot_;
+  std::optional<reply_slot<done>> slot_;
 };
 
 class stage : public actor<chore, again> {
@@ -109,7 +112,7 @@ class parent : public actor<chore, locate, ended> {
     send(child_, x);
     slot.answer(done{});
   }
-  std::uint32_t on(const locate&) const { return how_.node; }
+  location on(const locate&) const { return {how_.node}; }
   void on(const ended&) {
     child_ = spawn_child<stage>(*this, {}, how_).value();
     watch(child_);
@@ -124,7 +127,7 @@ class door : public actor<chore, locate, lock_door> {
  public:
   explicit door(setup how) : how_(how) {}
   done on(const chore&) { return ++*how_.finished, done{}; }
-  std::uint32_t on(const locate&) const { return how_.node; }
+  location on(const locate&) const { return {how_.node}; }
   done on(const lock_door& x) {
     postpone<chore>(*this, x.is_locked);
     return {};
@@ -142,28 +145,29 @@ struct groups_of : three_trees<ref<chore, locate>> {
       : three_trees{{}, true, [this, how, of](children& top, auto& into, std::size_t node) {
                       setup own = how;
                       own.node = static_cast<std::uint32_t>(node);
-                      if (of == keyed) into = whole.at(node) = top.keyed<Actor>("all", own);
-                      else into = top.singleton<Actor>("all", own);
+                      into = add_group(top, own, of);
                     }} {
     start();
     run.advance(3s);
-    host = ask(0, at[0], locate{}).value();
+    host = ask(0, at[0], locate{}).value().node;
     other = (host + 1) % 3;
+  }
+  ref<chore, locate> add_group(children& top, const setup& how, kind of) {
+    if (of == singleton) return top.singleton<Actor>("all", how);
+    const auto made = top.keyed<Actor>("all", how);
+    if constexpr (std::is_same_v<Actor, door>) locks.at(how.node) = made;
+    return made;
   }
   /// Drains the host, and returns how long the key has stayed there.
   millis move() {
     const auto begin = run.now();
-    const cell_of_key old{run[host].system()};
+    const detail::actor_counts& counts = detail::core_of(run[host].system()).totals;
     drain(host);
-    run.advance_until([&old] { return !old.exists(); }, 5min);
+    run.advance_until([&counts] { return counts.actors() == 0; }, 5min);
     return std::chrono::duration_cast<millis>(run.now() - begin);
   }
 
-  struct cell_of_key {
-    bool exists() const { return detail::core_of(system).totals.actors() > 0; }
-    coppice::system& system;
-  };
-  std::array<decltype(std::declval<children&>().keyed<Actor>("", setup{})), 3> whole;
+  std::array<ref<lock_door>, 3> locks;
   std::size_t host = 0, other = 0;
 };
 
@@ -212,7 +216,7 @@ TEST_CASE("requests that a moving parent answers meanwhile are finished by its c
   c.run.advance(60s);
   for (auto& each : asked) REQUIRE(each.take());
   CHECK(finished == 1'100);
-  CHECK(c.ask(c.other, c.at[c.other], locate{}).value() != c.host);
+  CHECK(c.ask(c.other, c.at[c.other], locate{}).value().node != c.host);
 }
 
 TEST_CASE("a child that never rests does not prevent a move") {
@@ -242,7 +246,7 @@ TEST_CASE("a singleton's children get its shutdown time for their mailboxes") {
 TEST_CASE("a postponed request follows its key, also from the key's own node") {
   int finished = 0;
   groups_of<door> c{{.finished = &finished}};
-  REQUIRE(c.ask(c.host, c.whole.at(c.host), lock_door{}));
+  REQUIRE(c.ask(c.host, c.locks.at(c.host), lock_door{}));
   auto local = c.begin(c.host, c.at[c.host], chore{});
   auto remote = c.begin(c.other, c.at[c.other], chore{});
   c.run.advance(100ms);
