@@ -58,7 +58,7 @@ struct add_member {
   using reply = member_ref;
 };
 
-/// Each member has an entry in the timing wheel, which becomes stale when the member ends.
+/// Each member has an entry in the timing wheel, which is removed when the member ends.
 class member : public actor<check_in, doze, crash> {
  public:
   explicit member(add_member = {}) { send_after(1h, doze{}); }

@@ -16,6 +16,7 @@
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/detail/queue_claim.hpp>
 #include <coppice/actors/detail/running_message.hpp>
+#include <coppice/actors/detail/wake_handle.hpp>
 #include <coppice/actors/exit_reason.hpp>
 #include <coppice/actors/mailbox_policy.hpp>
 #include <coppice/actors/observer.hpp>
@@ -640,6 +641,7 @@ class cell {
   void report(report_kind kind, exit_reason why) noexcept;
   void want_wake(tick at);
   void next_wake();
+  void cancel_wakes() noexcept;
   extras& more();
   exit_reason reason_of(const std::exception_ptr& failure) const noexcept;
   exit_reason reason_of(const std::exception& failure) const noexcept;
@@ -660,8 +662,8 @@ class cell {
   turn* turn_ = nullptr;  ///< the one that runs now
   waiting* waiting_ = nullptr;
   extras* extras_ = nullptr;
-  tick wake_at_ = 0;  ///< the nearest look that the wheel owes us; zero: none
-  tick wake_later_ = 0;
+  tick wake_at_ = 0;  ///< of its next clock entry, which is no later than any deadline; zero: none
+  wake_handle wake_;
   std::atomic<std::uint64_t> handled_{0};
   std::atomic<std::uint32_t> index_;
   std::atomic<std::uint32_t> incarnation_{0};

@@ -374,7 +374,7 @@ void cell::end_address(const exit_reason& why) noexcept {
   lane_.close();
   drop_mailbox(dead_letter_reason::gone);
   state_.store(cell_state::ended, std::memory_order_relaxed);
-  if (wake_at_) home().clock.note_stale(wake_later_ ? 2 : 1);
+  cancel_wakes();
   if (caf_marks_.fetch_or(caf_ended, std::memory_order_acq_rel) & caf_shown) cleanup_foreign(why);
   if (is_tailed()) diagnostics().tails.on_ended();
   tell_watchers(why, true);

@@ -89,6 +89,7 @@ struct mailbox_shedding {
   admission_control admission;
   std::uint32_t arrivals = 0;
   tick next_sweep = 0;  ///< for requests beyond `max_wait`; zero: none is scheduled
+  wake_handle wake;  ///< for `next_sweep`
 };
 
 /// The messages to itself that an actor may have beyond its mailbox's capacity.
@@ -149,6 +150,11 @@ struct extras {
   exit_reason last_exit;  ///< see `cell::remember_exit`
   tick stop_until = 0;  ///< zero: no deadline
   tick asks_until = 0;  ///< see `cell::stop_after_asks`; zero: the stop does not wait for asks
+  /// The cell's second clock entry. One of the two falls due at `cell::wake_at_`, and the other at
+  /// `later_wake_at`, unless that is zero.
+  wake_handle second_wake;
+  tick later_wake_at = 0;
+  bool is_second_wake_next = false;
   bool counts_lost_continuations = false;
   /// Of destroyed turns, settled when the object is gone. Before the first start, the signals of
   /// `defer_until_start`.

@@ -26,9 +26,9 @@ tick deadline_in_mailbox(const node& x) noexcept {
 
 /// A handler that is suspended must not delay the refusal of those that wait behind it.
 void schedule_sweep(cell& receiver, mailbox_shedding& s, tick after) {
-  if (s.next_sweep != 0) return;
+  if (s.next_sweep != 0 || receiver.state() == cell_state::ended) return;
   s.next_sweep = receiver.now() + after;
-  receiver.home().clock.arm(this_worker.shard, s.next_sweep, &receiver);
+  receiver.home().clock.arm(s.wake, this_worker.shard, s.next_sweep, &receiver);
 }
 
 bool is_overdue(const cell& receiver, const arrival_node& arrival, tick max_wait) noexcept {

@@ -451,13 +451,33 @@ void cell::complete(waiting& w) {
 
 void cell::want_wake(tick at) {
   if (wake_at_ && wake_at_ <= at) return;
-  if (wake_at_ && (!wake_later_ || wake_at_ < wake_later_)) wake_later_ = wake_at_;
+  if (state() == cell_state::ended) return;
+  // The present entry stays, so that a repeated short timer does not have to enter a long deadline
+  // again each time.
+  if (wake_at_ && extras_) {
+    extras_->later_wake_at = wake_at_;
+    extras_->is_second_wake_next = !extras_->is_second_wake_next;
+  }
   wake_at_ = at;
-  home().clock.arm(this_worker.shard, at, this);
+  wake_handle& next = extras_ && extras_->is_second_wake_next ? extras_->second_wake : wake_;
+  home().clock.arm(next, this_worker.shard, at, this);
+}
+
+/// The address has ended, and the clock must not keep it allocated.
+void cell::cancel_wakes() noexcept {
+  home().clock.cancel(wake_);
+  if (!extras_) return;
+  home().clock.cancel(extras_->second_wake);
+  if (!extras_->shedding) return;
+  const std::lock_guard lock{extras_->shedding->mutex};
+  home().clock.cancel(extras_->shedding->wake);
 }
 
 void cell::on_wake(tick at) {
-  if (wake_at_ && wake_at_ <= at) wake_at_ = std::exchange(wake_later_, 0);
+  while (wake_at_ && wake_at_ <= at) {
+    wake_at_ = extras_ ? std::exchange(extras_->later_wake_at, 0) : 0;
+    if (wake_at_) extras_->is_second_wake_next = !extras_->is_second_wake_next;
+  }
   if (is_shedding() && state() != cell_state::ended) shed_overdue();
   if (is_owned_) parent_->find_ownership()->on_wake(at);
   if (state() == cell_state::down || state() == cell_state::ended) return;
@@ -472,7 +492,7 @@ void cell::on_wake(tick at) {
                                          make_cause("it did not stop within its deadline", path(),
                                                     incarnation())}
                            : e.stop_reason);
-      return;
+      return next_wake();  // a supervisor goes on until its children have ended
     }
     if (e.held && e.held->recheck_at && e.held->recheck_at <= at) recheck_held();
     if (e.postponed && e.postponed->sweep_at && e.postponed->sweep_at <= at) sweep_postponed();

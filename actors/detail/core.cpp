@@ -40,15 +40,44 @@ auto clockwork::make_shards() -> std::array<std::unique_ptr<shard_type>, max_sha
   return all;
 }
 
-void clockwork::arm(std::uint32_t shard, tick at, cell* who) {
-  shard_type& s = *shards_[shard % max_shards];
+// An entry may hold the last reference to a cell, so none is destroyed under a shard's mutex.
+
+void clockwork::arm(wake_handle& handle, std::uint32_t shard, tick at, cell* who) {
+  const auto index = static_cast<std::uint8_t>(shard % max_shards);
+  if (handle.shard_ != index) cancel(handle);
+  shard_type& s = *shards_[index];
+  entry earlier;
   {
     std::lock_guard lock{s.guard};
+    earlier = take_entry(s, handle);
     s.wheel.catch_up(std::min(now(), at - 1));
-    s.wheel.add(at, cell_ptr{who});
-    s.next.store(s.wheel.next().value_or(never), std::memory_order_seq_cst);
+    cell_ptr kept = earlier.who.get() == who ? std::move(earlier.who) : cell_ptr{who};
+    const tick look = s.wheel.add(at, {std::move(kept), &handle});
+    handle.shard_ = index;
+    handle.has_entry_.store(true, std::memory_order_relaxed);
+    if (look < s.next.load(std::memory_order_relaxed))
+      s.next.store(look, std::memory_order_seq_cst);
   }
   if (!ticking_.load(std::memory_order_seq_cst) && rouse) rouse();
+}
+
+void clockwork::remove_entry(wake_handle& handle) noexcept {
+  shard_type& s = *shards_[handle.shard_];
+  entry removed;
+  std::lock_guard lock{s.guard};
+  removed = take_entry(s, handle);
+  if (s.wheel.size() == 0) s.next.store(never, std::memory_order_relaxed);
+}
+
+auto clockwork::take_entry(shard_type& from, wake_handle& handle) noexcept -> entry {
+  if (!handle.has_entry_.load(std::memory_order_relaxed)) return {};
+  handle.has_entry_.store(false, std::memory_order_relaxed);
+  return from.wheel.remove({handle.slot_, handle.index_});
+}
+
+/// From then on, a handle's owner may use it in another shard, or destroy it.
+void clockwork::detach_handles(std::span<const entry> removed) noexcept {
+  for (const entry& each : removed) each.handle->has_entry_.store(false, std::memory_order_release);
 }
 
 void clockwork::fire(tick now) {
@@ -56,34 +85,14 @@ void clockwork::fire(tick now) {
     shard_type& s = *each;
     if (s.next.load(std::memory_order_relaxed) > now) continue;
     std::lock_guard lock{s.guard};
+    const std::size_t before = due_.size();
     s.wheel.advance(now, due_);
+    detach_handles(std::span{due_}.subspan(before));
     s.next.store(s.wheel.next().value_or(never), std::memory_order_relaxed);
   }
-  std::uint32_t ended = 0;
-  for (cell_ptr& who : due_)
-    if (!who->tell(control::wake)) ++ended;
+  for (const entry& each : due_)
+    if (each.who) each.who->tell(control::wake);
   due_.clear();
-  stale_.fetch_sub(std::min(ended, stale_.load(std::memory_order_relaxed)),
-                   std::memory_order_relaxed);
-  throw_out_stale();
-}
-
-void clockwork::throw_out_stale() {
-  constexpr std::uint32_t worth_it = 1'024;
-  const std::uint32_t stale = stale_.load(std::memory_order_relaxed);
-  if (stale < worth_it || stale < entries() / 2) return;
-  for (auto& each : shards_) {
-    std::lock_guard lock{each->guard};
-    each->wheel.take_out([](const cell_ptr& who) { return who->state() == cell_state::ended; },
-                         due_);
-    each->next.store(each->wheel.next().value_or(never), std::memory_order_relaxed);
-  }
-  // A cell that ends while its wake is in flight counts an entry that has left the wheel. If that
-  // count remained, it would cause a sweep at every tick.
-  const auto settled = std::max(stale, static_cast<std::uint32_t>(due_.size()));
-  stale_.fetch_sub(std::min(settled, stale_.load(std::memory_order_relaxed)),
-                   std::memory_order_relaxed);
-  due_.clear();  // not under a lock: the last reference to a cell may go here
 }
 
 std::size_t clockwork::entries() {
@@ -104,8 +113,10 @@ std::optional<tick> clockwork::next() {
 
 void clockwork::clear() {
   for (auto& s : shards_) {
+    std::vector<entry> removed;
     std::lock_guard lock{s->guard};
-    if (s->wheel.next()) s->wheel = timing_wheel<cell_ptr>{};  // an empty one has 1,024 slots too
+    s->wheel.take_all(removed);
+    detach_handles(removed);
     s->next.store(never, std::memory_order_relaxed);
   }
 }

@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <unordered_map>
@@ -24,6 +25,7 @@
 #include <coppice/actors/detail/metric_registry.hpp>
 #include <coppice/actors/detail/overload_log.hpp>
 #include <coppice/actors/detail/tracer.hpp>
+#include <coppice/actors/detail/wake_handle.hpp>
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/actors/observer.hpp>
 
@@ -126,15 +128,15 @@ class clockwork {
   void set(tick now) noexcept { now_.store(now, std::memory_order_relaxed); }
   tick read() const noexcept { return read_(); }
 
-  /// Owes `who` a `wake` at `at`.
-  void arm(std::uint32_t shard, tick at, cell* who);
+  /// Owes `who` a `wake` at `at`, instead of the wake that `handle` still has. The entry keeps
+  /// `who` allocated. A null `who` only makes the driver call `fire` at that time.
+  void arm(wake_handle& handle, std::uint32_t shard, tick at, cell* who);
+  /// Removes the entry of `handle`, if it has one. A wake that has fallen due may still arrive.
+  void cancel(wake_handle& handle) noexcept {
+    if (handle.has_entry_.load(std::memory_order_acquire)) remove_entry(handle);
+  }
   /// Sends the wakes that fell due by `now`.
   void fire(tick now);
-  /// So many entries are of a cell that has ended. They keep its memory: when half of all entries
-  /// are such, `fire` throws them out.
-  void note_stale(std::uint32_t entries) noexcept {
-    stale_.fetch_add(entries, std::memory_order_relaxed);
-  }
   std::size_t entries();
   /// The time of the next look, if there is anything to look at.
   std::optional<tick> next();
@@ -148,9 +150,18 @@ class clockwork {
   std::function<void()> rouse;
 
  private:
+  struct entry {
+    void on_placed(wheel_position where) const noexcept {
+      handle->slot_ = where.slot;
+      handle->index_ = where.index;
+    }
+
+    cell_ptr who;
+    wake_handle* handle = nullptr;
+  };
   struct shard_type {
     std::mutex guard;
-    timing_wheel<cell_ptr> wheel;
+    timing_wheel<entry> wheel;
     std::atomic<tick> next{never};
   };
   static constexpr tick never = std::numeric_limits<tick>::max();
@@ -159,11 +170,11 @@ class clockwork {
   std::atomic<tick> now_{0};
   std::atomic<bool> ticking_{false};
   std::array<std::unique_ptr<shard_type>, max_shards> shards_ = make_shards();
-  std::vector<cell_ptr> due_;
-  std::atomic<std::uint32_t> stale_{0};
+  std::vector<entry> due_;
 
-  void throw_out_stale();
-
+  void remove_entry(wake_handle& handle) noexcept;
+  static entry take_entry(shard_type& from, wake_handle& handle) noexcept;
+  static void detach_handles(std::span<const entry> removed) noexcept;
   static std::array<std::unique_ptr<shard_type>, max_shards> make_shards();
 };
 

@@ -103,7 +103,7 @@ void overload_log::count_refusal(entry& of, cell& receiver, priority_level prior
   ++open_;
   unlogged_.push_back({of.reporter, receiver.path()});
   next_check_ = now;
-  receiver.home().clock.arm(0, now + 1, of.reporter.get());  // wakes a clock that sleeps
+  receiver.home().clock.arm(wake_, 0, now + 1, nullptr);  // wakes a clock that sleeps
 }
 
 void overload_log::log_changes(tick now) {
@@ -133,7 +133,7 @@ void overload_log::end_calm_overloads(tick now) {
                          .refusals = e->refusals.exchange(0, std::memory_order_relaxed),
                          .duration = last - e->began});
   }
-  if (still_overloaded) still_overloaded->home().clock.arm(0, next_check_, still_overloaded);
+  if (still_overloaded) still_overloaded->home().clock.arm(wake_, 0, next_check_, nullptr);
 }
 
 void overload_log::clear() {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/envelope.hpp>
+#include <coppice/actors/detail/wake_handle.hpp>
 
 #include <atomic>
 #include <map>
@@ -43,6 +44,7 @@ class overload_log {
   std::atomic<int> open_{0};  ///< overloads that have not ended
   std::vector<change> unlogged_;
   tick next_check_ = 0;  ///< `advance` has nothing to do before
+  wake_handle wake_;  ///< for `next_check_`
 };
 
 }  // namespace coppice::detail

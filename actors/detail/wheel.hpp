@@ -15,18 +15,45 @@ namespace coppice::detail {
 /// Milliseconds since the actor system's start. Nothing below the executor reads a clock.
 using tick = std::int64_t;
 
+/// Where an entry is in a `timing_wheel`.
+struct wheel_position {
+  std::uint16_t slot = 0;  ///< counted through all levels
+  std::uint32_t index = 0;
+};
+
 /// A hierarchical timing wheel (Varghese and Lauck, 1987): four levels of 256 slots, so that an
 /// entry up to 49 days ahead is added in O(1) and moved at most three times. Later entries are
 /// clamped to the last slot and move on from there. Not thread-safe, knows no clock.
+///
+/// An `Entry` with a member `on_placed(wheel_position)` learns each new position, for `remove`.
 template <class Entry>
 class timing_wheel {
  public:
   explicit timing_wheel(tick now = 0) noexcept : now_(now) {}
 
   /// Adds an entry that falls due at `at`; one that is late already falls due at the next tick.
-  void add(tick at, Entry entry) {
+  /// Returns what `next` would return if this were the only entry.
+  tick add(tick at, Entry entry) {
     ++size_;
-    place(slot_entry{at > now_ ? at : now_ + 1, std::move(entry)});
+    return place(slot_entry{at > now_ ? at : now_ + 1, std::move(entry)});
+  }
+
+  /// Takes out an entry in O(1). The last entry of the same slot gets its position.
+  Entry remove(wheel_position where) noexcept {
+    level& l = levels_[where.slot >> bits];
+    const auto i = static_cast<std::size_t>(where.slot & mask);
+    std::vector<slot_entry>& slot = l.slot[i];
+    Entry removed = std::move(slot[where.index].entry);
+    if (where.index + 1 < slot.size()) {
+      slot[where.index] = std::move(slot.back());
+      tell_position(slot[where.index].entry, where);
+    }
+    slot.pop_back();
+    --size_;
+    if (!slot.empty()) return removed;
+    l.mark_unused(i);
+    if (slot.capacity() > max_kept_capacity) slot = std::vector<slot_entry>{};
+    return removed;
   }
 
   /// Moves an empty wheel on to `now` at no cost.
@@ -51,19 +78,14 @@ class timing_wheel {
     }
   }
 
-  /// Takes out all entries for which `unwanted` holds and appends them. Looks at every entry.
-  template <class Predicate>
-  void take_out(const Predicate& unwanted, std::vector<Entry>& into) {
-    for (level& l : levels_)
-      for (std::size_t i = 0; i < l.slot.size(); ++i) {
-        std::erase_if(l.slot[i], [&](slot_entry& e) {
-          if (!unwanted(e.entry)) return false;
-          into.push_back(std::move(e.entry));
-          --size_;
-          return true;
-        });
-        if (l.slot[i].empty()) l.occupied[i / 64] &= ~(std::uint64_t{1} << (i % 64));
-      }
+  /// Takes out all entries and appends them.
+  void take_all(std::vector<Entry>& into) {
+    if (std::exchange(size_, 0) == 0) return;
+    for (level& l : levels_) {
+      for (std::vector<slot_entry>& slot : l.slot)
+        for (slot_entry& e : std::exchange(slot, {})) into.push_back(std::move(e.entry));
+      l.occupied = {};
+    }
   }
 
   /// A tick not later than the earliest entry's; nothing if there is none. Exact within the next
@@ -86,6 +108,8 @@ class timing_wheel {
  private:
   static constexpr int bits = 8, level_count = 4;
   static constexpr tick slot_count = tick{1} << bits, mask = slot_count - 1;
+  /// An empty slot keeps the memory of so many entries for reuse.
+  static constexpr std::size_t max_kept_capacity = 64;
 
   struct slot_entry {
     tick at;
@@ -95,6 +119,9 @@ class timing_wheel {
     std::array<std::vector<slot_entry>, static_cast<std::size_t>(slot_count)> slot;
     std::array<std::uint64_t, 4> occupied{};
     bool used(std::size_t i) const noexcept { return occupied[i / 64] >> (i % 64) & 1; }
+    void mark_unused(std::size_t i) noexcept {
+      occupied[i / 64] &= ~(std::uint64_t{1} << (i % 64));
+    }
     /// How far after slot `from`, around the ring, the next used one lies; 0: none is used.
     tick next_used(tick from) const noexcept {
       for (tick k = 1; k <= slot_count;) {
@@ -107,16 +134,23 @@ class timing_wheel {
     }
   };
 
-  void place(slot_entry e) {
-    const tick ahead = e.at - now_;
-    int index = 0;
-    while (index < level_count - 1 && ahead >= tick{1} << (bits * (index + 1))) ++index;
+  static void tell_position(Entry& entry, wheel_position where) noexcept {
+    if constexpr (requires { entry.on_placed(where); }) entry.on_placed(where);
+  }
+
+  /// Returns the first tick of the slot.
+  tick place(slot_entry&& e) {
+    const auto ahead = static_cast<std::uint64_t>(e.at - now_);
+    const int index = std::min((63 - std::countl_zero(ahead | 1)) / bits, level_count - 1);
     const tick last = now_ + (tick{1} << (bits * level_count)) - 1;
     const tick at = std::min(e.at, last);
     level& l = levels_[static_cast<std::size_t>(index)];
     const auto i = static_cast<std::size_t>((at >> (bits * index)) & mask);
+    tell_position(e.entry, {static_cast<std::uint16_t>(index << bits | static_cast<int>(i)),
+                            static_cast<std::uint32_t>(l.slot[i].size())});
     l.slot[i].push_back(std::move(e));
     l.occupied[i / 64] |= std::uint64_t{1} << (i % 64);
+    return at >> (bits * index) << (bits * index);
   }
 
   void cascade(int index) {
@@ -125,14 +159,14 @@ class timing_wheel {
     if (i == 0) cascade(index + 1);
     level& l = levels_[static_cast<std::size_t>(index)];
     auto moving = std::exchange(l.slot[i], {});
-    l.occupied[i / 64] &= ~(std::uint64_t{1} << (i % 64));
+    l.mark_unused(i);
     for (slot_entry& e : moving) place(std::move(e));
   }
 
   void drain(level& l, std::size_t i, std::vector<Entry>& due) {
     if (!l.used(i)) return;
     auto now_due = std::exchange(l.slot[i], {});
-    l.occupied[i / 64] &= ~(std::uint64_t{1} << (i % 64));
+    l.mark_unused(i);
     for (slot_entry& e : now_due) {
       if (e.at > now_) {
         place(std::move(e));
@@ -141,7 +175,7 @@ class timing_wheel {
       --size_;
       due.push_back(std::move(e.entry));
     }
-    if (l.slot[i].empty() && now_due.capacity() <= 64) {  // keeps small slots' memory for reuse
+    if (l.slot[i].empty() && now_due.capacity() <= max_kept_capacity) {
       now_due.clear();
       l.slot[i] = std::move(now_due);
     }

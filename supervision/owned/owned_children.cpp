@@ -228,8 +228,8 @@ void owned_children::close() {
   }
   for (auto& [child, caller] : current_->terminations) caller.answer(done{});
   if (g.agent) g.agent->tell(control::end, exit_reason::shutdown());
-  if (wake_at_.exchange(0, std::memory_order_relaxed) != 0 && owner_.ends_with_incarnation())
-    owner_.home().clock.note_stale(1);
+  wake_at_.store(0, std::memory_order_relaxed);
+  owner_.home().clock.cancel(wake_);
   current_.reset();
   last_number_ = 0;
   has_named_number_ = false;
@@ -387,7 +387,7 @@ void owned_children::watch_deadlines() {
   const tick first = std::max<tick>(current_->deadlines.first(), 1);
   if (const tick due = wake_at_.load(std::memory_order_relaxed); due != 0 && due <= first) return;
   wake_at_.store(first, std::memory_order_relaxed);
-  owner_.home().clock.arm(this_worker.shard, first, may_block_ ? &running_agent() : &owner_);
+  owner_.home().clock.arm(wake_, this_worker.shard, first, may_block_ ? &running_agent() : &owner_);
 }
 
 }  // namespace coppice::detail

@@ -131,6 +131,7 @@ class owned_children final : public ownership {
   std::atomic<bool> is_batching_{false};  ///< written under the mutex
   std::atomic<tick> wake_at_{0};  ///< zero: no wake is scheduled
   std::mutex mutex_;
+  wake_handle wake_;  ///< for `wake_at_`
   std::unique_ptr<generation> current_;  ///< null unless `is_open`
 };
 

@@ -99,20 +99,3 @@ TEST_CASE("exactly 1,000 turns stay open, in whatever order they end") {
   }
   CHECK(counts.ended == naps);
 }
-
-TEST_CASE("stale entries that had already left the timing wheel cause only one sweep") {
-  nap_counts counts;
-  testing::executor run;
-  detail::clockwork& clock = detail::core_of(run.system()).clock;
-  const auto ended = run.system().spawn<napper>({.id = "ended"}, &counts);
-  run.system().stop(ended);
-  run.advance(10s);
-  const auto tick_sweeps = [&] {
-    clock.arm(0, clock.now() + 60'000, detail_ref::get(ended));
-    clock.fire(clock.now());
-    return clock.entries() == 0;
-  };
-  clock.note_stale(5'000);
-  CHECK(tick_sweeps());
-  CHECK_FALSE(tick_sweeps());
-}

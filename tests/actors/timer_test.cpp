@@ -259,7 +259,7 @@ TEST_CASE("deadlines of actors that have ended do not keep them") {
     if (i % 100 == 0) run.advance(1ms);
   }
   run.advance(1ms);
-  CHECK(clock.entries() < 2'048);
+  CHECK(clock.entries() == 0);
 }
 
 TEST_CASE("an actor that stops at once leaves no deadline behind") {

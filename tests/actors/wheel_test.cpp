@@ -6,9 +6,12 @@
 #include <algorithm>
 #include <map>
 #include <random>
+#include <utility>
+#include <vector>
 
 using coppice::detail::tick;
 using coppice::detail::timing_wheel;
+using coppice::detail::wheel_position;
 
 namespace {
 
@@ -19,6 +22,11 @@ std::vector<int> due_at(timing_wheel<int>& w, tick now) {
   w.advance(now, due);
   return due;
 }
+
+struct tracked {
+  void on_placed(wheel_position where) const { *position = where; }
+  wheel_position* position;
+};
 
 /// What the wheel is, without its speed.
 class model {
@@ -178,15 +186,43 @@ TEST_CASE("over random deadlines of weeks a wheel does what a sorted list does")
   }
 }
 
-TEST_CASE("entries that nobody wants any more can be taken out of every level") {
+TEST_CASE("an entry can be removed at its last position, whatever has moved it there") {
+  constexpr std::size_t count = 3'000;
+  std::mt19937_64 random{1};
+  std::vector<wheel_position> positions(count);
+  std::map<const wheel_position*, tick> expected;
+  timing_wheel<tracked> w;
+  std::vector<tracked> due;
+  tick now = 0;
+  for (wheel_position& each : positions) {
+    const tick at = now + (tick{1} << (random() % 34));
+    const tick before = w.next().value_or(at);
+    const tick look = w.add(at, {&each});
+    REQUIRE(w.next() == std::min(before, look));
+    expected[&each] = at;
+    if (const wheel_position& any = positions[random() % count]; expected.erase(&any))
+      REQUIRE(w.remove(any).position == &any);
+    w.advance(now += static_cast<tick>(random() % 100), due);
+    for (const tracked& fired : std::exchange(due, {})) {
+      REQUIRE(expected.at(fired.position) <= now);
+      expected.erase(fired.position);
+    }
+    REQUIRE(w.size() == expected.size());
+  }
+  for (const auto& [position, at] : expected) {
+    REQUIRE(at > now);
+    REQUIRE(w.remove(*position).position == position);
+  }
+  CHECK_FALSE(w.next());
+}
+
+TEST_CASE("all entries can be taken out of every level") {
   timing_wheel<int> w;
   for (int i = 0; i < 1'000; ++i) w.add(1 + (i % 4) * hour + i, i);
   std::vector<int> out;
-  w.take_out([](int entry) { return entry % 2 == 1; }, out);
-  CHECK(out.size() == 500);
-  CHECK(w.size() == 500);
-  const auto due = due_at(w, day);
-  CHECK(due.size() == 500);
-  CHECK(std::all_of(due.begin(), due.end(), [](int entry) { return entry % 2 == 0; }));
-  CHECK_FALSE(w.next());
+  w.take_all(out);
+  CHECK(out.size() == 1'000);
+  w.add(day, 1);
+  CHECK(w.next() > 4 * hour);
+  CHECK(due_at(w, week) == std::vector{1});
 }
