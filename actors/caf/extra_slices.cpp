@@ -49,15 +49,17 @@ bool extra_slices::run_next() {
   if (!slice) return false;
   shell& actor = shell::of(*slice->actor);
   const std::uint32_t depth = actor.depth();
-  bool has_work = true;
+  bool has_work = true, is_regular_work = false;
   std::optional<std::uint32_t> handled;
   has_fed_backlog_ = false;
   this_worker.handled = 0;
   this_worker.slice_began = actor.now();
   if (actor.claim().borrow()) {
-    has_work = actor.run_borrowed(slice->messages);
+    is_regular_work = is_in_extra_slice() && actor.must_finish_pass();
+    has_work = actor.run_borrowed(is_regular_work ? 1 : slice->messages);
     const bool is_over = !is_in_extra_slice() && !this_worker.yields_to;
     handled = is_over ? slice->messages : std::min(this_worker.handled, slice->messages);
+    if (is_regular_work) handled = 0;  // it says nothing about the cost of a message
     if (!actor.claim().give_back()) thread_.requeue(&actor);
   }
   this_worker.yields_to = nullptr;
@@ -66,7 +68,9 @@ bool extra_slices::run_next() {
   const remaining_work left = actor.has_backlog()     ? remaining_work::backlog
                               : actor.depth() < depth ? remaining_work::shrinking
                                                       : remaining_work::steady;
-  rule_.on_slice_end(handled, has_work ? left : remaining_work::none, thread_.run_time());
+  const auto now = thread_.run_time();
+  if (is_regular_work) rule_.on_regular_work(now);
+  rule_.on_slice_end(handled, has_work ? left : remaining_work::none, now);
   return true;
 }
 

@@ -114,6 +114,15 @@ class fairness {
     return std::nullopt;
   }
 
+  /// The running extra slice has done work that its actor's regular slices had left for later. It
+  /// is not charged, and earns time like a regular slice.
+  void on_regular_work(duration now) noexcept {
+    const duration took = now - since_;
+    running_->credit += took;
+    total_credit_ += (1 + max_extra_ratio) * took;
+    cheap_credit_ += (1 + max_extra_ratio) * took;
+  }
+
   /// Ends the slice that `next` has returned. `handled` is empty if the actor could not run.
   void on_slice_end(std::optional<std::uint32_t> handled, remaining_work left, duration now) {
     if (running_) return end_extra_slice(*std::exchange(running_, nullptr), handled, left, now);

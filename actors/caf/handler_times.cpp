@@ -19,7 +19,8 @@ caf::resumable::resume_result handler_times::timed(caf::resumable& job, executio
   if (handled)
     times.observe(std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count());
   // A job that is requeued with events left wakes another worker, which then takes it.
-  if (outcome == caf::resumable::resume_later && !this_worker.yields_to) {
+  if (outcome == caf::resumable::resume_later && !this_worker.yields_to &&
+      handled < shell::events_per_slice) {
     outcome = x->run_slice(shell::events_per_slice - 1);
     this_worker.handled += handled;
   }

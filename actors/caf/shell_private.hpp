@@ -22,6 +22,7 @@ class shell final : public shell_base, public cell {
   /// Events handled before a cell gives its worker back; a pair that plays ping-pong and their
   /// mailboxes together stay under the scheduler's fairness limit of 256.
   static constexpr std::uint32_t events_per_slice = 64;
+  static_assert(events_per_slice <= min_system_messages, "an interrupted pass ends its slice");
   /// Handles so many events at most.
   resume_result run_slice(std::uint32_t events);
   /// The same for a borrower; see `queue_claim`. Returns whether work is left.

@@ -149,10 +149,15 @@ struct timer_key {
   std::uint32_t generation = 0;
 };
 
+/// A slice handles at least so many system messages before it makes way for other actors. No slice
+/// has more steps.
+inline constexpr int min_system_messages = 64;
+
 /// What one call of `cell::run` has done.
 struct slice_work {
   std::uint32_t steps = 0;  ///< messages from the mailbox, and passes through the system list
   std::uint32_t system_passes = 0;
+  int until_time_check = min_system_messages;  ///< see `cell::interrupts_pass`
   bool is_borrowed = false;  ///< set by the caller; see `queue_claim`
   bool is_accounted = false;  ///< it runs within `cell::run_and_account`
 };
@@ -299,6 +304,9 @@ class cell {
   /// Handles events until there are none, or `budget` of them. True: it has to run again.
   /// After false the cell may be gone.
   bool run(std::uint32_t budget, slice_work& work);
+  /// Whether a pass through the system list has made way for other actors, and a stop or the
+  /// mailbox now waits for its end.
+  bool must_finish_pass() const noexcept;
   /// False for the runtime's own actors, such as supervisors, groups and proxies.
   bool is_of_application() const noexcept { return is_of_application_; }
   cell_diagnostics& diagnostics();
@@ -577,13 +585,16 @@ class cell {
 
   // The system list: cell_passes.cpp.
   void handle_system(slice_work& work);
-  [[gnu::always_inline]] inline node* handle_system_message(node* x);
+  [[gnu::always_inline]] inline node* handle_system_message(node* x, slice_work& work);
+  bool interrupts_pass(node* rest, std::uint32_t count, slice_work& work);
+  bool is_pass_urgent() const noexcept;
+  tick expiry_time(const control_node& wake) const noexcept;
   void count_overdue() noexcept;
   bool handle_overdue();
 
   void on_control(control_node& c);
   void on_reply(request* r);
-  void on_wake(tick at);
+  void on_wake(tick expired_by);
   void on_signal(control_node& c);
   node* next_event() noexcept;
   [[gnu::always_inline]] inline node* next_event_inlined() noexcept;

@@ -2,6 +2,7 @@
 // Passes through the system list, which share the worker with other actors and with the mailbox.
 #include <coppice/actors/detail/cell_private.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
@@ -27,7 +28,7 @@ bool are_replies_or_wakes(const node* x) noexcept {
 }  // namespace
 
 /// Returns the next message of the pass.
-inline node* cell::handle_system_message(node* x) {
+inline node* cell::handle_system_message(node* x, slice_work& work) {
   node* next = x->next;
   if (this_worker.mark) this_worker.mark->next_signal();
   if (x->type->kind == node_kind::reply) {
@@ -44,11 +45,21 @@ inline node* cell::handle_system_message(node* x) {
     next = c.next;
     on_control(c);
     destroy(x);
+    if (extras_ && extras_->passes.rest) [[unlikely]] {  // see `on_wake`
+      work.until_time_check -= timed_wake::expired(*extras_->passes.rest);
+      extras_->passes.rest->next = next;
+      next = std::exchange(extras_->passes.rest, nullptr);
+    }
   }
   return next;
 }
 
-/// A pass that yields uses no steps until it ends, so no stop waits behind it for another slice.
+/// A reply that has arrived in time must not expire while it waits behind a late wake.
+tick cell::expiry_time(const control_node& wake) const noexcept {
+  const bool is_last = !wake.next && !(system_list_.is_open() && system_list_.newest());
+  return is_last ? now() : timed_wake::sent_at(wake, now());
+}
+
 void cell::handle_system(slice_work& work) {
   const bool resumes = extras_ && extras_->passes.before_yield > 0;
   if (resumes) lane_.signal();  // for the list itself
@@ -61,16 +72,12 @@ void cell::handle_system(slice_work& work) {
   }
   std::uint32_t count = 0;
   for (node* x = resumes ? std::exchange(extras_->passes.rest, nullptr) : system_list_.take(); x;) {
-    x = handle_system_message(x);
+    x = handle_system_message(x, work);
     ++count;
-    // Each of many replies may run a continuation that sends.
-    if (!this_worker.yields_to || !object_) [[likely]]
+    // Each of many replies may run a continuation that takes long, or sends to a backlog.
+    if (--work.until_time_check > 0 && !this_worker.yields_to) [[likely]]
       continue;
-    system_passes& p = more().passes;
-    (p.rest ? p.rest->next : p.rest) = x;  // see `on_wake`
-    p.before_yield += count;
-    lane_.signal();
-    return;
+    if (interrupts_pass(x, count, work)) return;
   }
   std::uint32_t steps = 1;
   if (extras_ && state() != cell_state::ended) {
@@ -80,13 +87,46 @@ void cell::handle_system(slice_work& work) {
       p.streak += count;
       lane_.signal();
       // The extra slices in this pass may have produced as many replies again.
-      if (resumes) steps = count;
+      if (resumes && !must_finish_pass()) steps = count;
+      p.has_made_way = false;
     } else {
       p = {};
     }
   }
   work.steps += steps;
   work.system_passes += steps;
+}
+
+/// A pass is interrupted when its actor yields to a backlog, and when it lasts beyond the
+/// millisecond in which its slice began. It looks at the time once per `min_system_messages`
+/// messages or expired waits. The `rest` goes first in the actor's next slice.
+[[gnu::noinline]] bool cell::interrupts_pass(node* rest, std::uint32_t count, slice_work& work) {
+  const bool is_time_up = work.until_time_check <= 0 && now() != this_worker.slice_began;
+  if (work.until_time_check <= 0) work.until_time_check = min_system_messages;
+  if (!object_ || (!this_worker.yields_to && (!is_time_up || is_pass_urgent()))) return false;
+  system_passes& p = more().passes;
+  p.rest = rest;
+  p.before_yield += count;
+  lane_.signal();
+  // Without steps, an actor that yields goes on with its slice until the pass has ended.
+  if (is_pass_urgent()) return true;
+  p.has_made_way = true;
+  const std::uint32_t steps =
+      is_time_up ? std::max<std::uint32_t>(count, min_system_messages) : count;
+  work.steps += steps;
+  work.system_passes += steps;
+  return true;
+}
+
+/// A stop must not wait for further slices, and the mailbox must not overflow meanwhile. With
+/// another capacity than the default, a single burst may need all of the mailbox.
+bool cell::is_pass_urgent() const noexcept {
+  return stop_wanted_ || (stop_marks_.load(std::memory_order_relaxed) & stop_asked) ||
+         has_backlog() || (capacity_ != cell_options{}.capacity && depth() > 0);
+}
+
+bool cell::must_finish_pass() const noexcept {
+  return extras_ && extras_->passes.has_made_way && is_pass_urgent();
 }
 
 /// Called before a pass, which therefore handles all replies that were sent before these messages.

@@ -130,6 +130,7 @@ struct system_passes {
   std::uint32_t before_yield = 0;  ///< the messages that this pass has handled; 0: none has yielded
   std::uint32_t streak = 0;  ///< system messages that have gone ahead of the mailbox
   std::uint32_t overdue = 0;  ///< the oldest messages of the mailbox, which go before the next pass
+  bool has_made_way = false;  ///< this pass has given up a slice or steps for other actors
   tick overdue_until = 0;
 };
 

@@ -101,9 +101,7 @@ void cell::on_control(control_node& c) {
     case control::escalate:
       if (alive && !closing_ && c.incarnation == incarnation()) crash(std::move(c.reason));
       break;
-    case control::wake:
-      on_wake(stop_node::deadline_of(c) ? stop_node::deadline_of(c) : now());
-      break;
+    case control::wake: on_wake(expiry_time(c)); break;
     case control::suspend: suspended_ = true; break;
     case control::resume: suspended_ = false; break;
     case control::watch:

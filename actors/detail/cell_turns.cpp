@@ -473,7 +473,10 @@ void cell::cancel_wakes() noexcept {
   home().clock.cancel(extras_->shedding->wake);
 }
 
-void cell::on_wake(tick at) {
+/// Waits expire only up to `expired_by`; see `expiry_time`. If many expire, or a continuation
+/// yields, a further wake in `passes.rest` completes the others.
+void cell::on_wake(tick expired_by) {
+  const tick at = now();
   while (wake_at_ && wake_at_ <= at) {
     wake_at_ = extras_ ? std::exchange(extras_->later_wake_at, 0) : 0;
     if (wake_at_) extras_->is_second_wake_next = !extras_->is_second_wake_next;
@@ -501,25 +504,19 @@ void cell::on_wake(tick at) {
       if (type_->redirect_timer) type_->redirect_timer(*this, *key, e.timers.event_of(*key));
       else handle_later(new timer_node{*key});
     }
-    e.waits.take_due(at, waiting_);
+    e.waits.take_due(expired_by, waiting_);
   }
-  for (bool again = true; again;) {
-    again = false;
-    for (waiting* w = waiting_; w; w = w->next) {
-      if (!w->until || w->until > at) continue;
-      if (this_worker.yields_to && object_) [[unlikely]] {
-        // It keeps its time, because replies to later deadlines may arrive meanwhile.
-        auto* const rest = new stop_node{at};
-        rest->what = control::wake;
-        more().passes.rest = rest;
-        return;
-      }
-      again = true;  // what runs now may change the list: look from its head
-      complete(*w);
-      break;
+  for (int expired = 0;; ++expired) {
+    waiting* w = waiting_;  // each continuation may have changed the list
+    while (w && (!w->until || w->until > expired_by)) w = w->next;
+    if (!w) break;
+    if ((this_worker.yields_to || expired == min_system_messages) && object_) [[unlikely]] {
+      more().passes.rest = timed_wake::make(expired_by, expired);
+      return;
     }
+    complete(*w);
   }
-  if (extras_ && extras_->asks_until && extras_->asks_until <= at) {
+  if (extras_ && extras_->asks_until && extras_->asks_until <= expired_by) {
     extras_->asks_until = 0;
     stop_if_idle();
   }

@@ -65,7 +65,6 @@ struct control_node : node {
 static_assert(sizeof(control_node) <= block_step, "a restart takes three of them");
 
 /// A `control::stop` with a deadline; supervisors, who send most, keep theirs to themselves.
-/// Also a `control::wake` that has yielded, with its time.
 struct stop_node : control_node {
   explicit stop_node(tick deadline) noexcept : control_node{control::stop}, until(deadline) {
     type = &type_record;
@@ -80,6 +79,27 @@ struct stop_node : control_node {
   static constexpr node_type type_record{&discard, nullptr, node_kind::control};
 
   tick until;
+};
+
+/// A `control::wake` with the time at which the clock has sent it. It uses fields that a wake does
+/// not need, because a larger node would take two cache lines.
+struct timed_wake {
+  /// `expired`: for the rest of a wake, how many waits the part before it has completed.
+  static control_node* make(tick sent_at, int expired = 0) {
+    auto* const wake = new control_node{control::wake};
+    wake->flag = true;
+    wake->incarnation = static_cast<std::uint32_t>(sent_at);
+    wake->index = static_cast<std::uint32_t>(expired);
+    return wake;
+  }
+  /// `now` for a wake without a time.
+  static tick sent_at(const control_node& wake, tick now) noexcept {
+    const auto age = static_cast<std::int32_t>(static_cast<std::uint32_t>(now) - wake.incarnation);
+    return wake.flag && age > 0 ? now - age : now;
+  }
+  static int expired(const node& rest) noexcept {
+    return static_cast<int>(static_cast<const control_node&>(rest).index);
+  }
 };
 
 }  // namespace coppice::detail

@@ -90,8 +90,10 @@ void clockwork::fire(tick now) {
     detach_handles(std::span{due_}.subspan(before));
     s.next.store(s.wheel.next().value_or(never), std::memory_order_relaxed);
   }
-  for (const entry& each : due_)
-    if (each.who) each.who->tell(control::wake);
+  for (const entry& each : due_) {
+    if (!each.who) continue;
+    if (node* const wake = timed_wake::make(now); !each.who->push_system(wake)) destroy(wake);
+  }
   due_.clear();
 }
 

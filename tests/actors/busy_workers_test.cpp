@@ -8,10 +8,12 @@
 #include <array>
 #include <atomic>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include "eventually.hpp"
 #include "record_flow.hpp"
@@ -52,6 +54,34 @@ struct looping : coppice::actor<next_step> {
     ++book->handled;
     send(self(), next_step{});
   }
+  ledger* book;
+};
+
+/// Answers its requests together, once it has `count` of them.
+struct batching : coppice::actor<produce> {
+  explicit batching(std::size_t requests) : count(requests) {}
+  void on(produce, coppice::reply_slot<produced> slot) {
+    slots.push_back(std::move(slot));
+    if (slots.size() < count) return;
+    for (auto& each : slots) each.answer(produced{});
+  }
+  std::size_t count;
+  std::vector<coppice::reply_slot<produced>> slots;
+};
+
+/// Its first continuation starts ten sources, which send 1,000 records to it.
+struct gathering : coppice::actor<record> {
+  gathering(coppice::system* system, ledger* counts) : home(system), book(counts) {
+    constexpr std::size_t requests = 9'000;
+    const auto server = home->spawn<batching>({.id = "server"}, requests);
+    for (std::size_t i = 0; i < requests; ++i)
+      ask(server, produce{}, 10min).then([this](const coppice::result<produced>&) {
+        if (home) start_sources(*std::exchange(home, nullptr), 10, {.to = self(), .work = compute});
+        compute();
+      });
+  }
+  void on(const record&) { ++book->handled; }
+  coppice::system* home;
   ledger* book;
 };
 
@@ -102,6 +132,14 @@ TEST_CASE("a receiver on a busy worker keeps up with senders on other threads") 
   REQUIRE(is_settled(home, book, 30'000));
   CHECK(book.handled == 30'000);
   home.stop(1min);
+}
+
+TEST_CASE("a receiver keeps up although its many replies have made way for its senders") {
+  ledger book;
+  coppice::system home{{.workers = 1, .spare_workers = 0}};
+  home.spawn<gathering>({.id = "sink", .capacity = 100}, &home, &book);
+  REQUIRE(is_settled(home, book, 1'000));
+  CHECK(book.handled == 1'000);
 }
 
 TEST_CASE("a slow receiver's backlog lets timers fire, and its own stop goes first") {
