@@ -280,9 +280,9 @@ TEST_CASE("partitions whose dead letters expire together divide the pages") {
   store.records().before_write = nullptr;
   CHECK(metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",
                        {{"queue", "jobs"}}) == 1'600);
-  // The last partition has the pages to itself, so only the first three quarters count.
-  rows.resize(rows.size() * 3 / 4);
-  REQUIRE(rows.size() > 50);
+  // The last partitions have the pages to themselves, so only the first half counts.
+  rows.resize(rows.size() / 2);
+  REQUIRE(rows.size() > 35);
   CHECK(std::ranges::max(rows) < 70);  // a letter has two
 }
 

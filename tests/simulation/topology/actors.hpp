@@ -110,6 +110,9 @@ struct context {
   std::map<std::size_t, int> timeouts_in_a_row{};  ///< calls that outlasted their attempt, by stage
   bool skips_work = false;  ///< the last stage replies at once
   bool is_fixed = false;  ///< no handler segfaults any more
+  /// Of the durable actors, by running machine. Like a program that stores refs, they keep ended
+  /// actors allocated, so that no guarantee can depend on the release of that memory.
+  std::map<std::size_t, std::vector<ref<read_state>>> kept_refs{};
 };
 
 struct produce {

@@ -24,7 +24,11 @@ class deployment {
         processes(2 * p.nodes),
         nodes{p,
               {.build = [this](testing::simulated_node& n, children& tree) { build(n, tree); },
-               .on_end = [this](std::size_t machine) { processes[machine] = {}; },
+               .on_end =
+                   [this](std::size_t machine) {
+                     processes[machine] = {};
+                     shared.kept_refs.erase(machine);
+                   },
                .send_burst = [this](milliseconds delay) { send_burst(delay); }},
               verbose} {
     shared.run = &run;
@@ -97,6 +101,7 @@ class deployment {
   }
 
   void build(testing::simulated_node& n, children& tree) {
+    shared.kept_refs.try_emplace(n.index());
     process& here = processes[n.index()];
     if (!here.client) here.client = n.system().spawn<producer>({.id = "producer"}, &shared);
     here.stages.resize(shared.planned.stages.size());

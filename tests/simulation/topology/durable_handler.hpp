@@ -25,6 +25,8 @@ class durable_handler
   static constexpr auto collections = std::tuple{executions_log, latest_executions};
 
   task<> started() {
+    if (auto& kept = options_.shared->kept_refs; kept.contains(options_.machine))
+      kept.at(options_.machine).emplace_back(self());
     if (!planned().uses_rows()) co_return;
     auto comparing = rows_.compare(state().executions);
     co_await comparing;
