@@ -9,6 +9,7 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/cell_of.hpp>
+#include <coppice/actors/detail/postponable.hpp>
 
 #include <concepts>
 
@@ -21,10 +22,6 @@ struct listed_events {
   template <class E>
   static constexpr bool contain = one_of<E, bare_t<Listed>...>;
 };
-
-/// A group must know this before the first request, to be able to route that request again.
-template <class E>
-inline const bool sets_postponable = (is_postponable<E> = true);
 
 }  // namespace detail
 
@@ -47,7 +44,7 @@ void postpone(Actor& here, bool on) {
   using listed = typename Actor::template events<detail::listed_events>;
   static_assert(sizeof...(Es) > 0 && (listed::template contain<Es> && ...),
                 "coppice: postpone<Es...> takes one or more of the actor's own events");
-  (static_cast<void>(detail::sets_postponable<Es>), ...);
+  (static_cast<void>(detail::postponable<Es>::is_marked), ...);
   (detail::cell_of::get(here).postpone(detail::event_type_of<Es>, on), ...);
 }
 

@@ -185,10 +185,6 @@ constinit const node_type event_node<E>::as_sent_on{.destroy = &discard,
                                                     .sent_on = &as_sent_on,
                                                     .bytes = &bytes};
 
-/// Whether the program has code that postpones this event. It is set before `main`.
-template <class E>
-inline constinit std::atomic<bool> is_postponable{false};
-
 /// An end notice or exit message: it does not count against capacity, and only the incarnation
 /// it was meant for sees it.
 struct notice : node {

@@ -6,6 +6,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/ownership_private.hpp>
+#include <coppice/actors/detail/postponable.hpp>
 #include <coppice/actors/system.hpp>
 
 #include <algorithm>
@@ -90,7 +91,7 @@ bool keyed_group::router::has_messages_to_finish() const {
 
 // ---- incoming events ----------------------------------------------------------------------------
 
-void keyed_group::router::take(std::string&& key, node* x, bool sent_on, bool may_be_postponed) {
+void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
   const bool asks = x->type->kind == node_kind::request;
   if (asks && wrong_store_)
     return refuse(static_cast<request*>(x), errc::unreachable,
@@ -102,7 +103,7 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on, bool ma
     return discard(x, dead_letter_reason::stopped, *group_.cell_);
   }
   if (sent_on) accept(std::move(key), x);
-  else if (asks) take_request(std::move(key), static_cast<request*>(x), may_be_postponed);
+  else if (asks) take_request(std::move(key), static_cast<request*>(x));
   else take_event(std::move(key), x);
 }
 
@@ -136,10 +137,10 @@ void keyed_group::router::deliver(cell& to, node* x) const {
   else to.send(x);
 }
 
-void keyed_group::router::take_request(std::string&& key, request* x, bool may_be_postponed) {
+void keyed_group::router::take_request(std::string&& key, request* x) {
   // Durable groups number local requests too, so that a late one cannot follow a newer one.
   // Requests follow a singleton that moves, and so do postponed ones a key.
-  const bool tracked = durable_ || group_.limits_.alone || may_be_postponed;
+  const bool tracked = durable_ || group_.limits_.alone || is_postponable(*x->type->event);
   if (!tracked)
     if (const auto to = rules().route(key, now());
         to.what == route_kind::send && to.node == placement::here && !pending_->has(key))

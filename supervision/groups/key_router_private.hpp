@@ -26,7 +26,7 @@ class keyed_group::router final : placement_shell::owner {
   router(keyed_group& of, bool runs_here, bool durable);
   ~router() override;
 
-  void take(std::string&& key, node* x, bool sent_on, bool may_be_postponed);
+  void take(std::string&& key, node* x, bool sent_on);
   void came_back(routed_request&& x, std::size_t from_place);
   /// Retries the waiting messages.
   void serve();
@@ -67,7 +67,7 @@ class keyed_group::router final : placement_shell::owner {
   bool is_refusing() const { return hold_ == group_hold::held_back && !rules().has_successor(); }
 
   void take_event(std::string&& key, node* x);
-  void take_request(std::string&& key, request* x, bool may_be_postponed);
+  void take_request(std::string&& key, request* x);
   bool send(routed_request& x);
   bool forward(routed_request& x, std::uint32_t to, bool is_offer = false);
   void forward_event(const std::string& key, node* x, std::uint32_t to);

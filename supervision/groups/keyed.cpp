@@ -105,7 +105,7 @@ void keyed_group::refuse(node* x, errc code, std::string why, std::uint8_t kind)
   destroy(x);
 }
 
-dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on, bool may_be_postponed) {
+dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
   if (x->type->kind == node_kind::request) {
     cell_->detach_in_hand();
     static_cast<request*>(x)->stage = request_stage::waiting;
@@ -122,7 +122,7 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on, bool
            "the queue's node and the consumer's node run builds in which the event has different "
            "keys; the message waits until they agree");
   else if (!router_) serve(std::move(key), x);
-  else router_->take(std::move(key), x, sent_on, may_be_postponed);
+  else router_->take(std::move(key), x, sent_on);
   return dispatch_result::kept;
 }
 

@@ -158,11 +158,14 @@ struct groups_of : three_trees<ref<chore, locate>> {
     if constexpr (std::is_same_v<Actor, door>) locks.at(how.node) = made;
     return made;
   }
+  void begin_drain() {
+    send(host, registry<group_hosts::leave_all>(host), group_hosts::leave_all{true});
+  }
   /// Drains the host, and returns how long the key has stayed there.
   millis move() {
     const auto begin = run.now();
     const detail::actor_counts& counts = detail::core_of(run[host].system()).totals;
-    drain(host);
+    begin_drain();
     run.advance_until([&counts] { return counts.actors() == 0; }, 5min);
     return std::chrono::duration_cast<millis>(run.now() - begin);
   }
@@ -207,7 +210,7 @@ TEST_CASE("requests that a moving parent answers meanwhile are finished by its c
   groups_of<parent> c{{.finished = &finished}};
   for (int i = 0; i < 100; ++i) c.send(c.other, c.at[c.other], chore{});
   c.run.advance(100ms);
-  c.drain(c.host);
+  c.begin_drain();
   std::vector<testing::executor::question<chore>> asked;
   for (int i = 0; i < 1'000; ++i, c.run.advance(100ms))
     c.run.run_on(c.other, [&](testing::simulated_node& n) {

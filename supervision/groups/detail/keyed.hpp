@@ -121,7 +121,7 @@ class keyed_group : public supervisor {
   void child_report(control_node& report);
 
   /// Routes an event. `sent_on`: the group on another node has forwarded it.
-  dispatch_result take(std::string&& key, node* x, bool sent_on, bool may_be_postponed = false);
+  dispatch_result take(std::string&& key, node* x, bool sent_on);
   dispatch_result take(request_node<stored_message>* x);
   /// Whether the key's actor runs on this node, or would.
   bool serves(const std::string& key);
@@ -304,9 +304,7 @@ struct keyed_events {
           sent_on = mark && mark->is_sent_on();
           if (sent_on) key = mark->key;
         }
-      if (event)
-        outcome = group.take(key.empty() ? key_for(group, *event, mark) : key, x, sent_on,
-                             is_postponable<E>.load(std::memory_order_relaxed));
+      if (event) outcome = group.take(key.empty() ? key_for(group, *event, mark) : key, x, sent_on);
       return event;
     } else {
       return false;
