@@ -157,7 +157,7 @@ class driver {
     const std::string name{row.name}, label = label_of(name, "Coppice", workers);
     const outcome ran = run({coppice_program, name, std::to_string(workers)}, timeout);
     record(label, ran, ours, into);
-    if (has_losses(row, ran)) (row.may_lose ? notes_ : failures_).insert(label + ": lost messages");
+    if (has_losses(row, ran)) failures_.insert(label + ": lost messages");
   }
 
   void run_peers(const std::string& row, unsigned workers) {

@@ -20,7 +20,6 @@ struct savina_row {
   std::string_view name;
   bool in_suite = false;  ///< counts for the geometric mean
   bool has_peers = true;
-  bool may_lose = false;
 };
 
 inline constexpr savina_row savina_rows[] = {
@@ -38,7 +37,7 @@ inline constexpr savina_row savina_rows[] = {
     {.name = "churn_control"},
     {.name = "gather"},
     {.name = "audit_direct"},
-    {.name = "banking_direct", .has_peers = false, .may_lose = true},
+    {.name = "banking_direct", .has_peers = false},
     {.name = "create_spawn", .has_peers = false},
     {.name = "fib_spawn", .has_peers = false},
 };
@@ -60,7 +59,7 @@ class savina_results {
     std::cout << "\nMedian times in ms, with one worker and with two. A ratio above 1 means that "
                  "Coppice with\ntwo workers is faster than the peer's better time.\n\n";
     std::vector<strings> lines = {{"row", "Coppice 1", "2", "speed-up", "CAF 1", "2", "ratio",
-                                   "OTP 1", "2", "ratio", "most lost 1", "2", ""}};
+                                   "OTP 1", "2", "ratio", "most lost 1", "2"}};
     for (const savina_row& each : rows) {
       const std::string row{each.name};
       strings& line = lines.emplace_back(strings{row});
@@ -70,7 +69,6 @@ class savina_results {
         line.push_back(readable(value));
       for (const unsigned workers : {1U, 2U})
         line.push_back(lost(row, workers) ? number(lost(row, workers)) : "-");
-      line.emplace_back(each.may_lose ? "may lose messages" : "");
     }
     print_table(lines);
     std::cout << "\n";
