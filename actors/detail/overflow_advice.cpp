@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/overflow_advice_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 
 namespace coppice::detail {
 
@@ -16,6 +17,9 @@ std::string_view overflow_advice(const cell& to, lane::outcome why) noexcept {
     return "the mailbox is full: its `mailbox_bytes` limit is reached; let the sender await `room` "
            "between batches, or raise the limit in the actor's spec, or for all actors in "
            "system_options or as actors.mailbox_bytes in the cluster file";
+  if (to.depth() > to.capacity_ && to.has_elastic_mailbox() && to.home().reserve->limit() > 0)
+    return "the mailbox is full: a burst of one-way messages has exceeded its `capacity`, and must "
+           "be handled first; let the senders of that burst await `room` between batches";
   // Groups and guards have this capacity too.
   if (to.capacity_ == lane::max_capacity)
     return "the mailbox is full: its `capacity` is reached, and cannot be raised; let the sender "

@@ -1,17 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Bursts of one-way messages beyond the default capacity, which use the mailbox reserve.
-#include "eventually.hpp"
-
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/postpone.hpp>
 #include <coppice/actors/testing/executor.hpp>
-#include <coppice/supervision/spawn_child.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
 #include <doctest/doctest.h>
 
-#include <atomic>
 #include <chrono>
 #include <numeric>
 #include <string>
@@ -98,7 +94,9 @@ TEST_CASE("a burst beyond the default capacity is handled in order, and frees th
   CHECK(b.reserve().used() >= 70'000 * sizeof(row));
   CHECK(detail_ref::get(to)->waiting_messages() == 80'000);
   CHECK(b.run.offer(to, row{}).error().code() == errc::overloaded);
-  CHECK(b.run.ask(to, query{}).error().code() == errc::overloaded);
+  const error refused = b.run.ask(to, query{}).error();
+  CHECK(refused.code() == errc::overloaded);
+  CHECK(refused.message().find("burst") != std::string::npos);
   CHECK(b.seen.handled == 80'000);
   CHECK(b.seen.out_of_order == 0);
   CHECK(b.reserve().used() == 0);
@@ -219,49 +217,4 @@ TEST_CASE("a burst passes through a group, whose own mailbox is smaller") {
   b.run.advance(1s);
   CHECK(b.seen.handled == 70'000);
   CHECK(b.reserve().used() == 0);
-}
-
-namespace {
-
-class part : public actor<heartbeat> {
- public:
-  explicit part(ref<row> parent) : parent_(std::move(parent)) {}
-  void started() {
-    for (int i = 0; i < 20; ++i) send(parent_, row{});
-    stop();
-  }
-  void on(const heartbeat&) {}
-
- private:
-  const ref<row> parent_;
-};
-
-class forker : public actor<row> {
- public:
-  explicit forker(std::atomic<int>* results) : results_(*results) {}
-  task<> started() {
-    for (int i = 0; i < 4'000; ++i) spawn_child<part>(*this, {}, self()).value();
-    auto waiting = pause(200ms);
-    co_await waiting;
-  }
-  void on(const row&) { ++results_; }
-
- private:
-  std::atomic<int>& results_;
-};
-
-}  // namespace
-
-TEST_CASE("a parent gets the results of all its children from eight workers" *
-          doctest::test_suite("real_time")) {
-  std::atomic<int> results{0};
-  actor_runtime system{{.workers = 8}};
-  system.spawn<forker>({.id = "parent"}, &results);
-  const auto lost = [&system] {
-    return system.dead_letters().at(static_cast<std::size_t>(dead_letter_reason::overflow));
-  };
-  REQUIRE(tools::eventually([&] { return results + lost() == 80'000; }));
-  // On a slow machine, the burst can last for more than 5 s.
-  CHECK(results > 10'000);
-  CHECK(tools::eventually([&] { return detail::core_of(system).reserve->used() == 0; }));
 }

@@ -20,7 +20,8 @@ constexpr key limits_keys[] = {
      .what = "The maximum unacknowledged data per peer, whether sent or queued. The bulk lane "
              "(cluster.bulk) has a second buffer of this size. When the buffer is full, up to "
              "10,000 messages wait in each address's mailbox; further requests fail with "
-             "`overloaded` and one-way messages become dead letters. Replies and control messages "
+             "`overloaded` and one-way messages use the mailbox reserve or become dead letters. "
+             "Replies and control messages "
              "for watches and links may fill twice this size, beyond which the session ends. A "
              "message larger than the buffer is sent alone once the buffer is empty.",
      .why = "The default holds about 100,000 small messages, or 70 ms of gigabit traffic.",
