@@ -65,6 +65,7 @@ delegation::~delegation() {
 
 void delegation::send(cell& from, cell* to, request* x, const request& original) noexcept {
   x->from(this);
+  is_for_child_ = to && to->is_owned();
   if (!from.is_owned() && is_owned_by(to, from)) {
     owner_ = cell_ptr{&from};
     from.find_ownership()->last_delegated_at = from.now();
@@ -95,6 +96,9 @@ void delegation::answered(request* x) noexcept {
     if (const cell* const owner = sink.object->owner_.get();
         owner && owner->state() == cell_state::running)
       owner->find_ownership()->last_delegated_at = owner->now();
+    // A child is often spawned for this very request, which may be what has made its start fail.
+    if (sink.object->is_for_child_ && reply->status == errc::gone && !reply->may_have_run())
+      reply->stage = request_stage::begun;
     sink.object->pass_on(*reply);
     destroy(reply);
   }

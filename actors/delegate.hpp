@@ -31,6 +31,7 @@ class delegation : public answer_sink, public pool_allocated {
  private:
   virtual void pass_on(request& reply) noexcept = 0;
 
+  bool is_for_child_ = false;  ///< the receiver is an owned child
   cell_ptr owner_;  ///< the forwarder, if the receiver is its descendant
 };
 

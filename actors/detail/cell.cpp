@@ -332,9 +332,9 @@ lane::outcome cell::push_at_gate(node* x) noexcept {
 [[gnu::noinline]] lane::outcome cell::push_tracked(node* x) noexcept {
   const cell_ptr alive{this};
   busy_descendants& busy = *parent_->find_ownership()->busy;
-  busy.begin_push(*this);
+  busy.begin_push(*this, *x);
   const lane::outcome outcome = push_behind_gate(x, true);
-  busy.end_push(*this);
+  busy.end_push(*this, outcome == lane::outcome::put && this_worker.running != this);
   return outcome;
 }
 

@@ -194,7 +194,7 @@ class cell {
       refused(x, outcome);
   }
   /// Like `send` or `ask`, for a message that may belong to a backlog which the runtime has built
-  /// up. Such a request may use the mailbox reserve too.
+  /// up. A mailbox with the default options takes at least `lane::max_capacity` of those.
   void send_backlog(node* x) noexcept;
   bool tell(control what, exit_reason why = {}, cell* from = nullptr) noexcept;
   /// `index`: what the parent calls it in the reports that follow. `in_order`: its end is told to
@@ -497,7 +497,8 @@ class cell {
   void refuse_cycles() noexcept;
 
   // Messages beyond the capacity: cell_reserve.cpp.
-  lane::outcome push_into_reserve(node* x, std::string_view& advice) noexcept;
+  lane::outcome push_into_reserve(node* x, std::string_view& advice,
+                                  bool is_backlog = false) noexcept;
   std::uint32_t messages_in_reserve() const noexcept;
   void settle_reserve() noexcept;
   void take_over_reserve(reserve_share& postponed) noexcept;

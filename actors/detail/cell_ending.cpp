@@ -23,11 +23,12 @@ bool cell::has_callers_to_release() const noexcept {
   return is_owner() || (turns_ && type_->is_interleaved && is_of_application_ && !is_durable());
 }
 
+/// Whether the end cannot go on while `x` waits. Any other refusal could make a child crash early.
 bool cell::delays_end(const node& x) const noexcept {
   if (x.type->kind != node_kind::request && x.type->kind != node_kind::credit) return false;
   const auto& asked = static_cast<const request&>(x);
-  return blocks_descendant(x, *this) || is_owned_by(asked.asker(), *this) ||
-         (turns_ && awaits_reply_to(asked));
+  if (turns_ && awaits_reply_to(asked)) return true;
+  return closing_ && (blocks_descendant(x, *this) || (turns_ && is_owned_by(asked.asker(), *this)));
 }
 
 void cell::refuse_while_ending(node* x) const noexcept {
@@ -37,9 +38,9 @@ void cell::refuse_while_ending(node* x) const noexcept {
                            path()));
 }
 
-/// Puts the requests that the actor serves into `extras::interleaved`. Once the turns from before
-/// the stop have ended, it serves only what its other turns wait for, so that the stop makes
-/// progress.
+/// Puts the requests that the actor serves into `extras::interleaved`. A turn may be queued behind
+/// any request of a descendant. Once the turns from before the stop have ended, the actor serves
+/// only what its other turns wait for, so that the stop makes progress.
 void cell::sort_while_ending(node* first, node_queue& others) noexcept {
   const bool may_serve = first && turns_ && type_->is_interleaved && !closing_ && !suspended_;
   const bool serves_descendants = may_serve && has_early_turn(turns_);
@@ -47,16 +48,20 @@ void cell::sort_while_ending(node* first, node_queue& others) noexcept {
     node* const oldest = first;  // an arrival goes where its message goes
     node* const x = oldest->type->kind == node_kind::arrival ? oldest->next : oldest;
     first = std::exchange(x->next, nullptr);
-    if (!delays_end(*x)) {
-      others.append(oldest);
-    } else if (may_serve && x->type->event && type_->is_interleaved(x->type->event) &&
-               !is_postponed(*x) &&
-               (serves_descendants || awaits_reply_to(*static_cast<request*>(x)))) {
+    const bool can_run = may_serve && x->type->kind == node_kind::request &&
+                         type_->is_interleaved(x->type->event) && !is_postponed(*x);
+    const bool is_needed = delays_end(*x);
+    const bool is_of_descendant =
+        can_run &&
+        (blocks_descendant(*x, *this) || is_owned_by(static_cast<request*>(x)->asker(), *this));
+    if (can_run && (is_needed || (is_of_descendant && serves_descendants))) {
       extras_->interleaved.append(oldest);
-    } else {
+    } else if (is_needed || (can_run && blocks_descendant(*x, *this))) {
       if (oldest != x) destroy(oldest);
       if (x->type->counted()) leaves_mailbox(*x);
       refuse_while_ending(x);
+    } else {
+      others.append(oldest);
     }
   }
 }

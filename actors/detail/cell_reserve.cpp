@@ -14,7 +14,9 @@ bool cell::has_elastic_mailbox() const noexcept {
   return policy_ == overflow::reject && (capacity_ == cell_options{}.capacity || type_->forwards);
 }
 
-lane::outcome cell::push_into_reserve(node* x, std::string_view& advice) noexcept {
+/// A backlog that the runtime has built up is no overload. It may fill a lane whatever the reserve
+/// says.
+lane::outcome cell::push_into_reserve(node* x, std::string_view& advice, bool is_backlog) noexcept {
   using enum lane::outcome;
   mailbox_reserve& reserve = *home().reserve;
   const std::uint32_t weight = weight_of(*x);
@@ -22,7 +24,7 @@ lane::outcome cell::push_into_reserve(node* x, std::string_view& advice) noexcep
   if (weight > 0 && !put_on(weight)) return heavy;
   std::unique_lock lock{reserve.mutex_};
   lane::outcome outcome = full;
-  if (reserve.has_room(this, bytes, advice)) {
+  if ((is_backlog && depth() < lane::max_capacity) || reserve.has_room(this, bytes, advice)) {
     // A mailbox that is still full after this mark needs further slices, which will see the mark.
     marks_.fetch_or(uses_reserve, std::memory_order_relaxed);
     outcome = lane_.push(x, true, capacity_);
@@ -38,10 +40,9 @@ lane::outcome cell::push_into_reserve(node* x, std::string_view& advice) noexcep
 }
 
 void cell::send_backlog(node* x) noexcept {
-  if (x->type->kind != node_kind::request || !has_elastic_mailbox()) return send(x);
   lane::outcome outcome = push(x);
-  if (std::string_view unused; outcome == lane::outcome::full)
-    outcome = push_into_reserve(x, unused);
+  if (std::string_view unused; outcome == lane::outcome::full && has_elastic_mailbox())
+    outcome = push_into_reserve(x, unused, true);
   if (outcome != lane::outcome::put) refused(x, outcome);
 }
 

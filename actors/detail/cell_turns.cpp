@@ -426,6 +426,7 @@ void cell::complete(waiting& w) {
     w.until = 0;
     return drop_answer(w);
   }
+  if (extras_ && extras_->owned) extras_->owned->spawning_message = ownership::no_message;
   w.forget();
   w.complete = true;
   if (w.waiter) {

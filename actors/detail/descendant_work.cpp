@@ -10,62 +10,48 @@ namespace coppice::detail {
 
 bool descendant_work::is_finished(cell& actor) {
   constexpr std::size_t checks_per_ms = 100;
+  const ownership* const owned = actor.find_ownership();
+  if (!owned || !owned->busy) return true;
   if (!members_.empty() && actor.now() < next_poll_) return false;
   for (;;) {
-    std::erase_if(members_, [this](member& m) {
-      if (!has_finished(m)) return false;
-      finished_[m.actor->number()] = m.actor->handled();
-      return true;
-    });
+    std::erase_if(members_, [owned](member& m) { return has_finished(m, *owned->busy); });
     next_poll_ = actor.now() + static_cast<tick>(members_.size() / checks_per_ms);
     if (!members_.empty()) return false;
-    if (round_ == last_round_) return true;
-    begin_round(actor);
-    if (members_.empty()) last_round_ = round_;
+    if (rounds_ == 1) last_round_at_ = actor.now() + further_ms_;
+    if (rounds_ == max_rounds || (rounds_ > 0 && actor.now() > last_round_at_)) return true;
+    begin_round(actor, *owned->busy);
+    rounds_ = members_.empty() ? max_rounds : rounds_ + 1;
   }
 }
 
-void descendant_work::extend() noexcept {
-  last_round_ = round_ + max_rounds;
-  single_message_round_ = round_ + 1;
+void descendant_work::extend(tick further_ms) noexcept {
+  rounds_ = 0;
+  further_ms_ = further_ms;
 }
 
-void descendant_work::begin_round(cell& actor) {
-  ++round_;
-  const ownership* const owned = actor.find_ownership();
-  if (!owned || !owned->busy) return;
-  std::vector<cell_ptr> all = owned->busy->list();
-  if (round_ == 1) finished_[actor.number()] = actor.handled();
-  else all.emplace_back(&actor);  // its descendants may have sent it their results
-  for (cell_ptr& x : all)
-    if (takes_part(*x, actor))
-      members_.push_back({.actor = std::move(x), .progress_at = actor.now()});
-  if (round_ == 1 || round_ == single_message_round_) newest_ = owned->last_spawned;
+void descendant_work::begin_round(cell& actor, busy_descendants& busy) {
+  // It may have results of the last round. This is read first, because it may be passing them on.
+  const bool has_results = had_descendants_ && activity_of(actor).is_busy();
+  auto [all, last_input] = busy.with_input_from(next_input_);
+  next_input_ = last_input + 1;
+  had_descendants_ = !all.empty();
+  if (has_results) all.emplace_back(&actor);
+  for (cell_ptr& x : all) members_.push_back({.actor = std::move(x), .progress_at = actor.now()});
 }
 
-bool descendant_work::takes_part(const cell& x, const cell& actor) const {
-  if (const auto before = finished_.find(x.number()); before != finished_.end()) {
-    // A loop may always have one message to itself waiting.
-    const std::uint32_t backlog = round_ == single_message_round_ && x.is_owned() ? 1 : 2;
-    return x.depth() >= backlog && x.handled() != before->second;
-  }
-  // The actor's own later work has spawned it, such as the next of an endless series of polls.
-  const bool is_later = round_ != 1 && round_ != single_message_round_ && x.parent() == &actor &&
-                        x.number() > newest_;
-  return !is_later && activity_of(x).is_busy();
-}
-
-/// A descendant that neither gets on with its mailbox nor owes a reply may be in an endless loop.
-bool descendant_work::has_finished(member& m) {
+/// Beside interleaved messages, even a handler in an endless loop does not look stuck.
+bool descendant_work::has_finished(member& m, busy_descendants& busy) {
   cell& x = *m.actor;
   const accepted_work::stage stage = m.work->now;
-  if (stage == accepted_work::stage::finished || !activity_of(x).is_busy()) return true;
+  if (stage == accepted_work::stage::finished ||
+      !(x.is_owned() ? busy.is_busy(x) : activity_of(x).is_busy()))
+    return true;
   if (stage <= accepted_work::stage::mailbox && m.handled != x.handled()) {
     m.handled = x.handled();
     m.progress_at = x.now();
   }
   if (x.now() >=
-      std::max<tick>(m.progress_at + accepted_work::background_handler_ms, m.work->replies_due))
+      std::max<tick>(m.progress_at + busy_descendants::max_input_handler_ms, m.work->replies_due))
     return true;
   if (m.work.use_count() == 1)  // otherwise its thread is blocked
     incarnation_ref::post_to_address(x, [&x, work = m.work]() noexcept { x.follow(*work); });

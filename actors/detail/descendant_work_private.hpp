@@ -3,10 +3,10 @@
 
 #include <coppice/actors/detail/accepted_work_private.hpp>
 #include <coppice/actors/detail/cell.hpp>
+#include <coppice/actors/detail/workload_private.hpp>
 
 #include <cstdint>
 #include <memory>
-#include <unordered_map>
 #include <vector>
 
 namespace coppice::detail {
@@ -14,17 +14,20 @@ namespace coppice::detail {
 /// Follows the accepted work of an actor into its descendants, once the actor has finished its
 /// part.
 ///
-/// It does so in rounds, because descendants pass work to each other. A round ends when each of its
-/// members has finished the `accepted_work` that it had at the beginning. A member takes part again
-/// only if it has a backlog by then, so a child that never rests costs one of its handlers.
+/// It does so in rounds, because the actors pass work to each other. A round ends when each of its
+/// members has finished the `accepted_work` that it had at the beginning. A descendant takes part
+/// again only if it has had input since, so a child that never rests costs one of its handlers. The
+/// rounds are limited, because actors may also keep each other busy for good.
 class descendant_work {
  public:
-  static constexpr std::uint32_t max_rounds = 8;
+  static constexpr std::uint32_t max_rounds = 16;
+  /// No round begins later than this after the end of the first.
+  static constexpr tick further_rounds_ms = 60'000;
 
   /// To be polled by one thread, always with the same actor.
   bool is_finished(cell& actor);
-  /// The actor has accepted more since: also follows the messages that wait in its descendants now.
-  void extend() noexcept;
+  /// The actor has accepted more since it was finished. `further_ms`: see `further_rounds_ms`.
+  void extend(tick further_ms) noexcept;
 
  private:
   struct member {
@@ -34,17 +37,14 @@ class descendant_work {
     tick progress_at = 0;
   };
 
-  void begin_round(cell& actor);
-  bool takes_part(const cell& x, const cell& actor) const;
-  static bool has_finished(member& m);
+  void begin_round(cell& actor, busy_descendants& busy);
+  static bool has_finished(member& m, busy_descendants& busy);
 
   std::vector<member> members_;
-  /// By `cell::number`: how many messages a member had handled when it finished.
-  std::unordered_map<std::uint64_t, std::uint64_t> finished_;
-  std::uint32_t round_ = 0, last_round_ = max_rounds;
-  std::uint32_t single_message_round_ = 0;  ///< the first after `extend`
-  std::uint64_t newest_ = 0;  ///< the number of the last child that accepted work has spawned
-  tick next_poll_ = 0;
+  std::uint32_t rounds_ = 0;
+  bool had_descendants_ = false;  ///< in the last round
+  std::uint64_t next_input_ = 0;  ///< the first that no round has covered
+  tick further_ms_ = further_rounds_ms, last_round_at_ = 0, next_poll_ = 0;
 };
 
 }  // namespace coppice::detail

@@ -36,9 +36,10 @@ class ownership {
   std::atomic<tick> last_delegated_at{0};  ///< or when one was last answered
   /// Shared by all owners below one actor of a group, and constant. Null outside groups.
   std::shared_ptr<busy_descendants> busy;
-  std::atomic<std::uint64_t> last_spawned{0};  ///< that child's `cell::number`
-  /// Only for the owner: its `handled` at the last spawn, and the first child of that handler.
-  std::uint64_t spawning_message = 0, first_of_handler = 0;
+  /// Only for the owner: its `handled` at the last spawn, unless it has awaited something since,
+  /// and the `cell::number` of the first child of that handler.
+  static constexpr std::uint64_t no_message = ~std::uint64_t{0};
+  std::uint64_t spawning_message = no_message, first_of_handler = 0;
 };
 
 /// Whether `x`, which may be null, is a descendant of `owner`.

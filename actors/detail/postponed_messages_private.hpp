@@ -58,7 +58,8 @@ class postponed_messages {
     count(x->type->counted(), weight_of(*x), 1);
     note_deadline(*x);
   }
-  /// A credit is released once all earlier events and requests are gone.
+  /// A credit is released once the earlier one-way messages are gone, and its sender's requests.
+  /// The requests of other callers may be waiting for what that sender will send next.
   void add_credit(node* x) {
     credits_.push_back({x, next_number_++});
     note_deadline(*x);
@@ -67,7 +68,7 @@ class postponed_messages {
   /// Takes the oldest released message of a type for which `may_run(type)`. Null: there is none.
   template <class Filter>
   node* take_released(Filter may_run) noexcept {
-    if (!credits_.empty() && !has_counted_before(credits_.front().number)) {
+    if (!credits_.empty() && !must_wait(credits_.front())) {
       node* const credit = credits_.front().message;
       credits_.pop_front();
       return credit;
@@ -128,12 +129,17 @@ class postponed_messages {
     while (index < types_.size() && !is_same_event(event, *types_[index].event)) ++index;
     return index;
   }
-  bool has_counted_before(std::uint64_t number) const noexcept {
-    return counted() > 0 && std::ranges::any_of(types_, [number](const of_type& t) {
-             const auto first = std::ranges::find_if(t.all, [number](const entry& e) {
-               return e.number > number || e.message->type->counted();
+  bool must_wait(const entry& credit) const noexcept {
+    const cell* const sender = static_cast<const request*>(credit.message)->asker();
+    const auto is_awaited = [sender](const node& x) {
+      return x.type->kind == node_kind::event || (x.type->kind == node_kind::request && sender &&
+                                                  static_cast<const request&>(x).asker() == sender);
+    };
+    return counted() > 0 && std::ranges::any_of(types_, [&](const of_type& t) {
+             const auto first = std::ranges::find_if(t.all, [&](const entry& e) {
+               return e.number > credit.number || is_awaited(*e.message);
              });
-             return first != t.all.end() && first->number < number;
+             return first != t.all.end() && first->number < credit.number;
            });
   }
   void count(bool is_counted, std::uint32_t weight, int change) noexcept {

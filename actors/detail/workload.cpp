@@ -3,8 +3,6 @@
 
 #include <coppice/actors/detail/ownership_private.hpp>
 
-#include <algorithm>
-
 namespace coppice::detail {
 
 activity activity_of(const cell& actor) noexcept {
@@ -24,7 +22,7 @@ workload workload_of(const cell& actor) noexcept {
   workload all{.own = activity_of(actor), .descendants = {}};
   const ownership* const owned = actor.find_ownership();
   if (!owned) return all;
-  if (owned->busy) all.descendants = owned->busy->sum();
+  if (owned->busy) owned->busy->describe(all);
   all.has_delegated =
       owned->delegated > 0 && actor.now() < owned->last_delegated_at + actor.shutdown_ms();
   // A descendant may have passed its work to the actor meanwhile, and even have got it back.
@@ -41,48 +39,6 @@ bool mailbox_drain::is_finished(const cell& actor) noexcept {
   if (has_messages || turns_until_ == 0) turns_until_ = actor.now() + last_turns_ms;
   return !has_messages &&
          (actor.owned_count() == 0 || !work.is_busy() || actor.now() >= turns_until_);
-}
-
-void busy_descendants::update(cell& x) {
-  const std::lock_guard lock{mutex_};
-  if (!activity_of(x).is_empty()) all_.try_emplace(&x, 0);
-  else if (const auto at = all_.find(&x); at != all_.end() && at->second == 0) all_.erase(at);
-}
-
-void busy_descendants::begin_push(cell& to) {
-  const std::lock_guard lock{mutex_};
-  ++all_[&to];
-}
-
-void busy_descendants::end_push(cell& to) {
-  const std::lock_guard lock{mutex_};
-  const auto at = all_.find(&to);
-  if (--at->second == 0 && activity_of(to).is_empty()) all_.erase(at);
-}
-
-/// A descendant that has just finished is still listed, and may have sent to one that was read
-/// before it. It therefore counts as active.
-activity busy_descendants::sum() const noexcept {
-  const std::lock_guard lock{mutex_};
-  activity all;
-  for (const auto& [x, pushes] : all_) {
-    const activity one = activity_of(*x);
-    all.has_messages = all.has_messages || one.has_messages;
-    all.has_postponed = all.has_postponed || one.has_postponed;
-    all.is_active = all.is_active || one.is_active || one.is_empty() || pushes > 0;
-    if (all.has_messages) break;
-  }
-  return all;
-}
-
-std::vector<cell_ptr> busy_descendants::list() const {
-  const std::lock_guard lock{mutex_};
-  std::vector<cell_ptr> all;
-  all.reserve(all_.size());
-  for (const auto& [x, pushes] : all_) all.emplace_back(x);
-  // The order of a hash table would make a simulation depend on addresses.
-  std::ranges::sort(all, {}, [](const cell_ptr& x) { return x->number(); });
-  return all;
 }
 
 }  // namespace coppice::detail

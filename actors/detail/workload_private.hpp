@@ -29,6 +29,8 @@ struct workload {
   /// Descendants owe replies to requests that the actor has delegated, and the last of those was
   /// delegated or answered within its `shutdown` time. An idle descendant may hold one in a slot.
   bool has_delegated = false;
+  /// A descendant is starting, or works on a message from another actor.
+  bool has_passed_on = false;
 
   bool is_busy() const noexcept { return own.is_busy() || descendants.is_busy() || has_delegated; }
   bool has_messages() const noexcept { return own.has_messages || descendants.has_messages; }
@@ -54,21 +56,49 @@ class mailbox_drain {
 };
 
 /// The descendants of one actor of a group whose `activity` is not empty. Thread-safe.
+///
+/// A descendant's *input* is its start, and the messages from other actors. One that stays in one
+/// handler, or waits for one continuation, may be in an endless loop. It stops counting as busy
+/// after a time, which is longer if it has input, and lasts at least until its requests' deadlines.
 class busy_descendants {
  public:
+  static constexpr tick max_input_handler_ms = 300'000, max_own_handler_ms = 60'000;
+
+  struct selection {
+    std::vector<cell_ptr> actors;
+    std::uint64_t last_input = 0;  ///< of any descendant
+  };
+
+  void on_spawn(cell& child);
   /// Lists or removes `x`, according to its activity.
   void update(cell& x);
   /// These enclose a push, so that the receiver is listed before the sender can become idle.
-  void begin_push(cell& to);
-  void end_push(cell& to);
+  void begin_push(cell& to, const node& x);
+  void end_push(cell& to, bool is_input);
 
-  activity sum() const noexcept;
-  std::vector<cell_ptr> list() const;
+  void describe(workload& into);
+  bool is_busy(cell& x);
+  /// The busy ones whose last input has at least this number. Inputs are numbered from 1.
+  selection with_input_from(std::uint64_t number);
 
  private:
-  mutable std::mutex mutex_;
-  /// With the number of pushes in progress. A cell is removed when it ends.
-  std::unordered_map<cell*, std::uint32_t> all_;
+  struct entry {
+    std::uint32_t pushes = 0;  ///< in progress
+    std::uint64_t last_input = 0;
+    std::uint64_t input_until = 0;  ///< the value of `cell::handled` while it handles that input
+    std::uint64_t handled = 0;
+    tick handled_at = 0;  ///< since when `handled` has had its value
+    tick replies_due = 0;
+  };
+
+  // These need the mutex.
+  entry& entry_of(cell& x);
+  static bool has_input(const cell& x, const entry& e) noexcept;
+  static bool is_stuck(const cell& x, const entry& e) noexcept;
+
+  std::mutex mutex_;
+  std::unordered_map<cell*, entry> all_;  ///< a cell is removed when it ends
+  std::uint64_t inputs_ = 0;
 };
 
 }  // namespace coppice::detail

@@ -93,7 +93,7 @@ bool keyed_group::departures::has_finished_work(const entry& e, departure& d) co
   if (now < d.stop_by || (owes_reply && !is_idle) || left.has_delegated) return false;
   // The actor may have answered late requests, and have left their work to its descendants.
   if (d.late_requests && !std::exchange(d.has_followed_late_work, true)) {
-    d.descendants.extend();
+    d.descendants.extend(actor.shutdown_ms());
     if (!d.descendants.is_finished(actor)) return false;
   }
   incarnation_ref{actor}.post([&actor] {

@@ -279,7 +279,7 @@ bool keyed_group::is_idle(const entry& e) const {
 bool keyed_group::may_evict(const entry& e) const {
   if (!is_itself_idle(e) || keeps_postponed(e)) return false;
   const workload work = workload_of(*e.actor);
-  return !work.is_busy() || (!work.own.is_busy() && !work.has_messages() && !work.has_delegated &&
+  return !work.is_busy() || (!work.own.is_busy() && !work.has_passed_on && !work.has_delegated &&
                              cell_->now() - e.used_at >= accepted_work::background_handler_ms);
 }
 

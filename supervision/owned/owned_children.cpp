@@ -105,10 +105,9 @@ result<cell_ptr> owned_children::spawn(const child_spec& spec, bool is_named,
   } catch (const bad_result& no_thread) {
     return no_thread.error();
   }
-  last_spawned.store(made->number(), std::memory_order_relaxed);
   if (std::exchange(spawning_message, owner_.handled()) != owner_.handled())
     first_of_handler = made->number();
-  if (busy) busy->update(*made);
+  if (busy) busy->on_spawn(*made);
 
   access locked{*this, false};
   if (!current_) open();

@@ -27,15 +27,19 @@ struct await_room {
   millis deadline = 5s;
   using reply = done;
 };
+struct take_job {
+  using reply = done;
+};
 struct call_producer {
   ref<await_room> producer;
   using reply = done;
 };
 
 template <template <class...> class Base>
-class recorder : public Base<sample, slow_job, hold_samples, call_producer> {
+class recorder : public Base<sample, slow_job, hold_samples, call_producer, take_job> {
  public:
-  explicit recorder(int* samples) : samples_(*samples) {}
+  explicit recorder(int* samples) : samples_(*samples) { postpone<take_job>(*this, true); }
+  done on(const take_job&) { return {}; }
   void on(const sample&) { ++samples_; }
   task<> on(const slow_job& job) {
     auto working = this->pause(job.takes);
@@ -89,6 +93,13 @@ TEST_CASE_TEMPLATE("room waits for earlier postponed messages", Pair, pair_of<ac
   p.run.run_until_idle();
   CHECK(p.samples == 1);
   CHECK(asked.take());
+}
+
+TEST_CASE("room does not wait for the postponed requests of other callers") {
+  pair_of<actor> p;
+  auto idle_worker = p.run.begin_ask(p.to, take_job{}, 1h);
+  CHECK(p.run.ask(p.from, await_room{}));
+  CHECK_FALSE(idle_worker.ready());
 }
 
 TEST_CASE("a wait for room behind postponed messages ends at its deadline, or with the address") {

@@ -2,6 +2,7 @@
 // A consumer that only delegates does not change what a queue does with a refusal.
 #include <coppice/actors/delegate.hpp>
 #include <coppice/runtime/queue/activity.hpp>
+#include <coppice/supervision/spawn_child.hpp>
 
 #include "bank.hpp"
 
@@ -46,6 +47,15 @@ struct relay : actor<letter> {
   }
   ref<letter> to;
   numbers& forwarded;
+};
+
+/// Spawns a mailer for each letter.
+struct hiring_relay : actor<letter> {
+  explicit hiring_relay(mail_server* with) : server(with) {}
+  void on(const letter& x, reply_slot<done> slot) {
+    delegate(*this, spawn_child<mailer>(*this, {}, server).value(), x, std::move(slot));
+  }
+  mail_server* server;
 };
 
 struct results {
@@ -124,6 +134,17 @@ TEST_CASE("a refusal of a delegated message uses no attempt of its queue") {
       CHECK(p.site.queue("letters").dead == 0);
     }
   }
+}
+
+TEST_CASE_FIXTURE(post_office, "a child that fails to start for a message uses an attempt") {
+  server.is_down = true;
+  start([this](children& top) {
+    const ref<letter> to = top.add<hiring_relay>("relay", &server);
+    entry = top.queue<letter>(one_attempt, to);
+  });
+  send(1);
+  site.run.advance(1min);
+  CHECK(site.queue("letters").dead == 1);
 }
 
 TEST_CASE_FIXTURE(post_office, "a subscription waits for the receiver behind its forwarder") {

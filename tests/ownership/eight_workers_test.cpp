@@ -82,8 +82,7 @@ class forker : public actor<row> {
 
 }  // namespace
 
-TEST_CASE("a parent gets the results of all its children from eight workers" *
-          doctest::test_suite("real_time")) {
+TEST_CASE("a parent gets the results of all its children from eight workers") {
   std::atomic<int> results{0};
   actor_runtime system{{.workers = 8}};
   system.spawn<forker>({.id = "parent"}, &results);
@@ -96,8 +95,7 @@ TEST_CASE("a parent gets the results of all its children from eight workers" *
   CHECK(tools::eventually([&] { return detail::core_of(system).reserve->used() == 0; }));
 }
 
-TEST_CASE("a full group on eight workers evicts no parent whose message is still travelling" *
-          doctest::test_suite("real_time")) {
+TEST_CASE("a full group on eight workers evicts no parent whose message is still travelling") {
   std::atomic<int> finished{0};
   actor_runtime system{{.workers = 8}};
   ref<order> all;

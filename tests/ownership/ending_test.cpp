@@ -36,7 +36,7 @@ struct poll_forever {};
 struct hold_settings {};
 
 struct story {
-  int hooks = 0;
+  int hooks = 0, failed_polls = 0;
   std::vector<errc> replies;  ///< to the child's requests; zero: a success
 };
 
@@ -52,7 +52,9 @@ class assistant : public actor<work, poll_forever> {
     co_return reply;
   }
   void on(const poll_forever&) {
-    ask(parent_, setting{}, 30s).then([](const result<done>&) {});
+    ask(parent_, setting{}, 30s).then([this](const result<done>& reply) {
+      told_.failed_polls += reply ? 0 : 1;
+    });
     send_after(5ms, poll_forever{});
   }
   void stopping(const exit_reason&) { ++told_.hooks; }
@@ -149,6 +151,16 @@ TEST_CASE("a stopping parent begins no request of other callers") {
   CHECK(reply.error().not_executed());
 }
 
+TEST_CASE("before `stopping`, a parent refuses no request that its turns do not wait for") {
+  family<actor> f;
+  f.run.send(f.parent, poll_forever{});
+  auto asked = f.run.begin_ask(f.parent, setting{});
+  f.run.run_until_idle();
+  f.stop();
+  CHECK(asked.take());
+  CHECK(f.told.failed_polls == 0);
+}
+
 TEST_CASE("a stopping parent refuses a child's request that it has postponed") {
   family<reentrant_actor> f;
   f.run.send(f.parent, hold_settings{});
@@ -198,7 +210,9 @@ struct exits {
   std::atomic<int> normal{0}, with_cause{0}, others{0};
 };
 
-class boss : public actor<hire, setting, ended> {
+struct hire_and_wait {};
+
+class boss : public actor<hire, hire_and_wait, setting, ended> {
  public:
   explicit boss(exits* seen) : seen_(*seen) {}
   void on(const hire& h) {
@@ -209,6 +223,13 @@ class boss : public actor<hire, setting, ended> {
     for (const short_job::address& each : all)
       if (h.links) link(each);
       else watch(each);
+  }
+  task<> on(const hire_and_wait&) {
+    const auto child = spawn_child<short_job>(*this, {.restart = permanent}, true).value();
+    auto waiting = pause(100ms);
+    co_await waiting;
+    watch(child);
+    link(child);
   }
   done on(const setting&) { return {}; }
   void on(const ended& e) {
@@ -246,6 +267,16 @@ TEST_CASE("a link to a child that has ended already acts by the child's reason")
   run.send(parent, hire{.fails = true, .links = true});
   run.advance(1s);
   CHECK_FALSE(run.ask(parent, setting{}));
+}
+
+TEST_CASE("a watch or link after an await does not learn of a child's earlier restart") {
+  exits seen;
+  testing::executor run;
+  const auto parent = run.system().spawn<boss>({.id = "boss"}, &seen);
+  run.send(parent, hire_and_wait{});
+  run.advance(1s);
+  CHECK(run.ask(parent, setting{}));
+  CHECK(seen.with_cause == 0);
 }
 
 TEST_CASE("a parent learns each child's reason from eight workers" *

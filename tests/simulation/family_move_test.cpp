@@ -123,6 +123,22 @@ class parent : public actor<chore, locate, ended> {
   ref<chore> child_;
 };
 
+/// Does its chores itself.
+class worker : public actor<chore, locate> {
+ public:
+  explicit worker(setup how) : how_(how) {}
+  task<done> on(const chore& x) {
+    auto working = pause(millis{x.takes_ms});
+    co_await working;
+    ++*how_.finished;
+    co_return done{};
+  }
+  location on(const locate&) const { return {how_.node}; }
+
+ private:
+  const setup how_;
+};
+
 class door : public actor<chore, locate, lock_door> {
  public:
   explicit door(setup how) : how_(how) {}
@@ -166,7 +182,7 @@ struct groups_of : three_trees<ref<chore, locate>> {
     const auto begin = run.now();
     const detail::actor_counts& counts = detail::core_of(run[host].system()).totals;
     begin_drain();
-    run.advance_until([&counts] { return counts.actors() == 0; }, 5min);
+    run.advance_until([&counts] { return counts.actors() == 0; }, 10min);
     return std::chrono::duration_cast<millis>(run.now() - begin);
   }
 
@@ -193,10 +209,10 @@ TEST_CASE("a child's long job is accepted work, and so is a delegated request") 
   SUBCASE("one-way") {}
   SUBCASE("delegated") { delegates = true; }
   groups_of<parent> c{{.finished = &finished, .delegates = delegates}};
-  const int takes_ms = delegates ? 90'000 : 40'000;
+  const int takes_ms = delegates ? 400'000 : 200'000;
   std::optional<testing::executor::question<chore>> asked;
   c.run.run_on(c.other, [&](testing::simulated_node& n) {
-    asked = n.run().begin_ask(c.at[c.other], chore{"a", takes_ms}, 2min);
+    asked = n.run().begin_ask(c.at[c.other], chore{"a", takes_ms}, 10min);
   });
   c.run.advance(100ms);
   c.move();
@@ -224,15 +240,28 @@ TEST_CASE("requests that a moving parent answers meanwhile are finished by its c
 
 TEST_CASE("a child that never rests does not prevent a move") {
   int finished = 0;
-  const auto time_to_move = [&finished](habit also) {
-    return groups_of<parent>{{.finished = &finished, .also = also}}.move();
+  const auto time_to_move = [&finished](habit also, millis age = 0ms) {
+    groups_of<parent> c{{.finished = &finished, .also = also}};
+    c.run.advance(age);
+    return c.move();
   };
   CHECK(time_to_move(habit::none) < 200ms);
   CHECK(time_to_move(habit::self_loop) < 9s);
   CHECK(time_to_move(habit::eager_loop) < 9s);
-  CHECK(time_to_move(habit::spawner) < 9s);
-  CHECK(time_to_move(habit::long_poll) < 67s);
-  CHECK(time_to_move(habit::endless_handler) < 72s);
+  CHECK(time_to_move(habit::spawner) < 25s);
+  CHECK(time_to_move(habit::long_poll) < 62s);
+  CHECK(time_to_move(habit::long_poll, 1min) < 200ms);
+  CHECK(time_to_move(habit::endless_handler) < 67s);
+  CHECK(time_to_move(habit::endless_handler, 1min) < 6s);  // the stop waits for the handler
+}
+
+TEST_CASE("a move follows one message through a long pipeline of descendants") {
+  int finished = 0;
+  groups_of<parent> c{{.finished = &finished, .stages = 13}};
+  c.send(c.other, c.at[c.other], chore{"a", 7'000});
+  c.run.advance(100ms);
+  c.move();
+  CHECK(finished == 1);
 }
 
 TEST_CASE("a singleton's children get its shutdown time for their mailboxes") {
@@ -244,6 +273,7 @@ TEST_CASE("a singleton's children get its shutdown time for their mailboxes") {
   CHECK(c.move() < 4s);
   CHECK(finished == 30);
   CHECK(groups{{.finished = &finished, .also = habit::long_poll}, groups::singleton}.move() < 2s);
+  CHECK(groups{{.finished = &finished, .also = habit::eager_loop}, groups::singleton}.move() < 3s);
 }
 
 TEST_CASE("a postponed request follows its key, also from the key's own node") {
@@ -257,6 +287,19 @@ TEST_CASE("a postponed request follows its key, also from the key's own node") {
   c.run.advance(500ms);
   CHECK(local.take());
   CHECK(remote.take());
+}
+
+TEST_CASE("a successor may need more than 5 s for the messages that have waited for it") {
+  int finished = 0;
+  groups_of<worker> c{{.finished = &finished}};
+  c.send(c.other, c.at[c.other], chore{"a", 3'000});
+  c.run.advance(100ms);
+  c.begin_drain();
+  c.run.advance(500ms);
+  for (int i = 0; i < 18'000; ++i) c.send(c.other, c.at[c.other], chore{"a", 1});
+  for (int i = 0; i < 100; ++i, c.run.advance(200ms)) c.send(c.other, c.at[c.other], chore{"a", 1});
+  c.run.advance(60s);
+  CHECK(finished == 18'101);
 }
 
 // ---- one node -----------------------------------------------------------------------------------
@@ -310,6 +353,7 @@ TEST_CASE("a full group evicts no parent whose child has work, unless that never
   habit also = habit::none;
   SUBCASE("the child finishes") {}
   SUBCASE("the child never rests") { also = habit::self_loop; }
+  SUBCASE("the child always has a message from itself") { also = habit::eager_loop; }
   ref<chore, locate> all;
   one_node n{[&](children& top) {
     all = top.keyed<parent>({.id = "all", .capacity = 1}, setup{&finished, also});
