@@ -15,9 +15,13 @@ busy_descendants::entry& busy_descendants::entry_of(cell& x) {
   return at->second;
 }
 
-/// Timers make `handled` pass `input_until` early, but a loop has only one message waiting.
+/// A loop has only one message waiting.
+bool busy_descendants::has_waiting_input(const cell& x, const entry& e) noexcept {
+  return x.depth() > (e.is_newest_own ? 1U : 0U);
+}
+
 bool busy_descendants::has_input(const cell& x, const entry& e) noexcept {
-  return (e.last_input != 0 && x.handled() <= e.input_until) || x.depth() > 1;
+  return (e.last_input != 0 && x.handled() <= e.input_until) || has_waiting_input(x, e);
 }
 
 bool busy_descendants::is_stuck(const cell& x, const entry& e) noexcept {
@@ -47,14 +51,14 @@ void busy_descendants::begin_push(cell& to, const node& x) {
     e.replies_due = std::max(e.replies_due, handler_deadline(static_cast<const request&>(x)));
 }
 
-void busy_descendants::end_push(cell& to, bool is_input) {
+void busy_descendants::end_push(cell& to, bool is_accepted, bool is_own) {
   const std::lock_guard lock{mutex_};
   const auto at = all_.find(&to);
   entry& e = at->second;
-  if (is_input) {
+  if (is_accepted) e.is_newest_own = is_own;
+  if (is_accepted && !is_own) {
     e.last_input = ++inputs_;
-    e.input_until = to.depth();  // first, because a message leaves the mailbox before it is counted
-    e.input_until += to.handled();
+    e.input_until = to.handled() + to.depth();
   }
   if (--e.pushes == 0 && activity_of(to).is_empty()) all_.erase(at);
 }
@@ -71,7 +75,7 @@ void busy_descendants::describe(workload& into) {
     all.is_active = true;
     if (e.pushes == 0 && !has_input(*x, e)) continue;
     into.has_passed_on = true;
-    all.has_messages = x->depth() > 1 || (one.has_messages && x->handled() < e.input_until);
+    all.has_messages = has_waiting_input(*x, e);
     if (all.has_messages) return;
   }
 }

@@ -334,7 +334,7 @@ lane::outcome cell::push_at_gate(node* x) noexcept {
   busy_descendants& busy = *parent_->find_ownership()->busy;
   busy.begin_push(*this, *x);
   const lane::outcome outcome = push_behind_gate(x, true);
-  busy.end_push(*this, outcome == lane::outcome::put && this_worker.running != this);
+  busy.end_push(*this, outcome == lane::outcome::put, this_worker.running == this);
   return outcome;
 }
 

@@ -74,7 +74,7 @@ class busy_descendants {
   void update(cell& x);
   /// These enclose a push, so that the receiver is listed before the sender can become idle.
   void begin_push(cell& to, const node& x);
-  void end_push(cell& to, bool is_input);
+  void end_push(cell& to, bool is_accepted, bool is_own);
 
   void describe(workload& into);
   bool is_busy(cell& x);
@@ -89,10 +89,12 @@ class busy_descendants {
     std::uint64_t handled = 0;
     tick handled_at = 0;  ///< since when `handled` has had its value
     tick replies_due = 0;
+    bool is_newest_own = false;  ///< the last message in its mailbox is from itself
   };
 
   // These need the mutex.
   entry& entry_of(cell& x);
+  static bool has_waiting_input(const cell& x, const entry& e) noexcept;
   static bool has_input(const cell& x, const entry& e) noexcept;
   static bool is_stuck(const cell& x, const entry& e) noexcept;
 

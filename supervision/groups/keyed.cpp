@@ -279,8 +279,10 @@ bool keyed_group::is_idle(const entry& e) const {
 bool keyed_group::may_evict(const entry& e) const {
   if (!is_itself_idle(e) || keeps_postponed(e)) return false;
   const workload work = workload_of(*e.actor);
-  return !work.is_busy() || (!work.own.is_busy() && !work.has_passed_on && !work.has_delegated &&
-                             cell_->now() - e.used_at >= accepted_work::background_handler_ms);
+  const tick patience = work.has_passed_on ? busy_descendants::max_input_handler_ms
+                                           : busy_descendants::max_own_handler_ms;
+  return !work.is_busy() ||
+         (!work.own.is_busy() && !work.has_delegated && cell_->now() - e.used_at >= patience);
 }
 
 bool keyed_group::keeps_postponed(const entry& e) const {

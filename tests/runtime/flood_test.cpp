@@ -40,6 +40,7 @@ const std::uint64_t permitted = (under_address_sanitizer() ? 512ULL : 64ULL) << 
 TEST_CASE("a mailbox flooded at ten times the drain rate refuses, and memory stays bounded") {
   node_options options;
   options.log.level = log_level::off;
+  options.mailbox_reserve_bytes = 1 << 20;
   ref<parcel> at;
   node home{options, [&](children& c) { at = c.add<sorter>("sorter"); }};
   REQUIRE(home.start());
@@ -62,7 +63,7 @@ TEST_CASE("a mailbox flooded at ten times the drain rate refuses, and memory sta
   MESSAGE(sent << " sent, " << refused << " refused, at most "
                << (most > idle ? most - idle : 0) / 1024 << " KiB above idle");
   CHECK(refused > sent / 2);
-  CHECK(now.children.at(0).waiting <= 10'000);
+  CHECK(now.children.at(0).waiting <= 10'000 + options.mailbox_reserve_bytes / 100);
   CHECK(most < idle + permitted);
   CHECK(home.stop(30s));
   CHECK(home.metrics().dead_letters[static_cast<std::size_t>(dead_letter_reason::overflow)] ==

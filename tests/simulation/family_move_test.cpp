@@ -24,7 +24,9 @@ enum class habit : std::uint8_t {
   eager_loop,
   long_poll,
   endless_handler,
-  spawner
+  spawner,
+  two_loops,
+  ticks
 };
 
 struct chore {
@@ -75,7 +77,9 @@ class stage : public actor<chore, again> {
  public:
   explicit stage(setup how) : how_(how) {
     if (--how.stages > 0) next_ = spawn_child<stage>(*this, {}, how).value();
-    if (how.also != habit::none) send(self(), again{});
+    if (how.also == habit::ticks) send_every(100ms, again{});
+    else if (how.also != habit::none) send(self(), again{});
+    if (how.also == habit::two_loops) send(self(), again{});
   }
   task<done> on(const chore& x) {
     auto working = pause(millis{next_ ? x.takes_ms / 2 : x.takes_ms});
@@ -85,11 +89,12 @@ class stage : public actor<chore, again> {
     co_return done{};
   }
   task<> on(const again&) {
+    if (how_.also == habit::ticks) co_return;
     if (how_.also == habit::long_poll) {
       ask(spawn_child<silent>(*this, {}).value(), never{}, 24h).then([](const result<done>&) {});
       co_return;
     }
-    if (how_.also == habit::eager_loop) send(self(), again{});
+    if (how_.also == habit::eager_loop || how_.also == habit::two_loops) send(self(), again{});
     do {
       auto waiting = pause(1s);
       co_await waiting;
@@ -276,6 +281,16 @@ TEST_CASE("a singleton's children get its shutdown time for their mailboxes") {
   CHECK(groups{{.finished = &finished, .also = habit::eager_loop}, groups::singleton}.move() < 3s);
 }
 
+TEST_CASE("the timer of a singleton's child does not hide that child's last message") {
+  int finished = 0;
+  using groups = groups_of<parent>;
+  groups c{{.finished = &finished, .also = habit::ticks}, groups::singleton};
+  for (int i = 0; i < 3; ++i, c.run.advance(200ms))
+    c.send(c.other, c.at[c.other], chore{"a", 1'500});
+  c.move();
+  CHECK(finished == 3);
+}
+
 TEST_CASE("a postponed request follows its key, also from the key's own node") {
   int finished = 0;
   groups_of<door> c{{.finished = &finished}};
@@ -354,6 +369,7 @@ TEST_CASE("a full group evicts no parent whose child has work, unless that never
   SUBCASE("the child finishes") {}
   SUBCASE("the child never rests") { also = habit::self_loop; }
   SUBCASE("the child always has a message from itself") { also = habit::eager_loop; }
+  SUBCASE("the child has two loops") { also = habit::two_loops; }
   ref<chore, locate> all;
   one_node n{[&](children& top) {
     all = top.keyed<parent>({.id = "all", .capacity = 1}, setup{&finished, also});
@@ -363,7 +379,7 @@ TEST_CASE("a full group evicts no parent whose child has work, unless that never
   const auto refused = n.run.ask(all, locate{"b"});
   REQUIRE_FALSE(refused);
   CHECK(refused.error().message().find("stop their children") != std::string::npos);
-  n.run.advance(60s);
+  n.run.advance(also == habit::two_loops ? 300s : 60s);
   CHECK(finished == 100);
   CHECK(n.run.ask(all, locate{"b"}));
 }
