@@ -33,7 +33,7 @@ workload workload_of(const cell& actor) noexcept {
 
 bool mailbox_drain::is_finished(const cell& actor) noexcept {
   const workload work = workload_of(actor);
-  // No new message will come that could release postponed ones.
+  // The actor gets no new messages, so only a timer or its open work can release postponed ones.
   const bool has_messages = work.has_messages() || work.descendants.has_postponed ||
                             (work.own.has_postponed && (work.is_busy() || actor.has_timers()));
   if (has_messages || turns_until_ == 0) turns_until_ = actor.now() + last_turns_ms;

@@ -2,6 +2,7 @@
 #include <coppice/runtime/cluster/group_client_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/detail/wait_budget.hpp>
 #include <coppice/supervision/children.hpp>
@@ -124,7 +125,8 @@ class group_client final : public supervisor {
       refuse_unrouted(x, *cell_, *refusal_);
     } else if (held_.empty() && found_.router) {
       found_.router->send(x);
-    } else if (held_.size() >= max_held || !budget_.fits(weight_of(*x))) {
+    } else if (!budget_.fits(weight_of(*x)) ||
+               (held_.size() >= max_held && !held_reserve_.admits(*cell_->home().reserve, *x))) {
       refuse_unrouted(
           x, *cell_,
           error{errc::overloaded, "too many messages wait for the group: " + why_held(), target_});
@@ -237,6 +239,7 @@ class group_client final : public supervisor {
         held_.push_back(std::move(x));
       }
     }
+    held_reserve_.settle(held_.size(), max_held);
   }
 
   void wake_by(tick due) {
@@ -255,6 +258,7 @@ class group_client final : public supervisor {
   std::optional<error> refusal_;
   wait_budget budget_{*cell_};
   std::deque<held> held_;
+  reserve_share held_reserve_;
   poll poll_;
 };
 

@@ -2,6 +2,7 @@
 // `cluster::group`, called on a node whose tree is empty.
 #include "three_trees.hpp"
 
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/single/single.hpp>
@@ -99,6 +100,17 @@ TEST_CASE("a client's messages wait until it knows the group's nodes, also after
     for (const char* id : {"keyed", "counters"})
       for (int i = 0; i < 6; ++i) CHECK(c.add(id, std::to_string(i)).value().count == 2 * life);
   }
+}
+
+TEST_CASE("a client keeps a burst that precedes its first lookup") {
+  counters c;
+  const auto all = c.run[client].cluster().group<increment>("/app/keyed");
+  c.run.run_on(client, [&all](testing::simulated_node& n) {
+    for (int i = 0; i < 25'000; ++i) n.run().send(all, increment{"a"});
+  });
+  c.run.advance(5s);
+  CHECK(c.add("keyed", "a").value().count == 25'001);
+  CHECK(detail::core_of(c.run[client].system()).reserve->used() == 0);
 }
 
 TEST_CASE("a client's durable requests take effect once if their replies are lost with a node") {
