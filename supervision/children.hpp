@@ -59,6 +59,7 @@ template <class T, auto... Fields>
 struct index_builder;
 template <class Collection>
 struct collection_traits;
+struct owned_subtree;
 
 struct index_options {
   std::string id;
@@ -673,6 +674,7 @@ class children {
  private:
   friend class supervisor;
   friend struct detail::isolated_group;
+  friend struct detail::owned_subtree;
   template <class Options>
   friend struct detail::external_builder;
   /// `outermost`: the frame in which the outermost builder is called.
@@ -765,10 +767,9 @@ detail::cell* children::add_keyed(const detail::actor_type& type, const group_sp
   detail::supervisor_place place = dynamic_place(of, type, made_by);
   place.named = true;
   place.book->max_wait = spec.max_wait;
-  made_of factory{
-      {place, dynamic_builder(of),
-       detail::keyed_limits{spec.most, spec.idle, copies_here(spec) > 0, always, alone, is_queue},
-       std::move(arguments)}};
+  const detail::keyed_limits limits{spec.most, spec.idle, copies_here(spec) > 0, always, alone,
+                                    is_queue,  spec.rank};
+  made_of factory{{place, dynamic_builder(of), limits, std::move(arguments)}};
   return declare_group(
       add_cell(type, {&made_by, &factory}, detail::as_supervisor(of.own), place.book), spec, alone);
 }

@@ -43,7 +43,8 @@ group_options::operator group_spec() const {
           .max_wait = max_wait,
           .max_copies = max_replicas,
           .inbox = inbox,
-          .idempotency_ttl = idempotency_ttl};
+          .idempotency_ttl = idempotency_ttl,
+          .rank = rank};
 }
 
 guard_options::operator guard_spec() const {

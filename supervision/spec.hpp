@@ -280,6 +280,10 @@ struct group_spec {
   /// Of a durable group: how long the reply to a request with an `idempotency_key` is kept. 1 s to
   /// 10 years.
   std::chrono::milliseconds idempotency_ttl{86'400'000};
+
+  /// For a singleton or a keyed group. Each node's builder gives its own value, and the available
+  /// nodes with the lowest one run the group.
+  std::uint32_t rank = 0;
 };
 
 /// What a guard does for those who ask through it, see `children::guard`.

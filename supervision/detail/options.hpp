@@ -117,6 +117,9 @@ struct group_options {
   /// How long a durable group keeps the reply to a request with an `idempotency_key`. 1 s to 10
   /// years.
   std::chrono::milliseconds idempotency_ttl = std::chrono::hours{24};
+  /// For a singleton or a keyed group. Each node's builder gives its own value, and the available
+  /// nodes with the lowest one run the group.
+  std::uint32_t rank = 0;
 
   operator group_spec() const;
 };

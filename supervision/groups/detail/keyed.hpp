@@ -95,6 +95,7 @@ struct keyed_limits {
   std::uint32_t always = 0;  ///< the number of always-on actors, with the keys 0, 1, ...
   bool alone = false;  ///< a singleton: the group's id determines its node
   bool queue = false;  ///< its actors are the partitions of a queue
+  std::uint32_t rank = 0;  ///< this node's, see `group_spec::rank`
 };
 
 /// In a cluster, each key is served by one node (see rendezvous.hpp). The group's router forwards

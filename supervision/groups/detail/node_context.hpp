@@ -32,7 +32,9 @@ class channel_registry;
 class clock_monitor;
 class drain_board;
 class durable_registry;
+class entry_lists;
 class group_declarations;
+class local_cluster;
 class mode_registry;
 class origin_registry;
 class process_registry;
@@ -133,6 +135,8 @@ class node_context final : public core::extension {
   std::shared_ptr<channel_registry> channels;
   std::shared_ptr<buffer_budget> buffers;
   std::shared_ptr<group_declarations> declarations;
+  std::shared_ptr<entry_lists> entries;
+  std::shared_ptr<local_cluster> cluster;
 };
 
 node_context& create_context(core& home);

@@ -83,6 +83,7 @@ struct group_opened {
   bool singleton = false;
   bool queue = false;
   std::uint32_t max_copies = 0;
+  std::uint32_t rank = 0;
 };
 /// A pool has grown or shrunk.
 struct group_resized {
