@@ -85,7 +85,8 @@ inline auto options_of(const group_spec&) {
                     choose("max_wait", &s::max_wait, {20ms, 100ms, 3s}),
                     choose("max_copies", &s::max_copies, {5, 12}),
                     choose("inbox", &s::inbox),
-                    choose("idempotency_ttl", &s::idempotency_ttl, {1s, 1h, ten_years})};
+                    choose("idempotency_ttl", &s::idempotency_ttl, {1s, 1h, ten_years}),
+                    choose("rank", &s::rank)};
 }
 
 inline auto options_of(const guard_spec&) {
