@@ -65,8 +65,9 @@ delegation::~delegation() {
 
 void delegation::send(cell& from, cell* to, request* x, const request& original) noexcept {
   x->from(this);
-  is_for_child_ = to && to->is_owned();
-  if (!from.is_owned() && is_owned_by(to, from)) {
+  const bool is_for_descendant = is_owned_by(to, from);
+  is_for_child_ = is_for_descendant || (to && to->is_owned());
+  if (!from.is_owned() && is_for_descendant) {
     owner_ = cell_ptr{&from};
     from.find_ownership()->last_delegated_at = from.now();
     ++from.find_ownership()->delegated;

@@ -147,11 +147,21 @@ void pass_report(decision& to, report_kind kind, child_index index, const cell* 
                        : 0);
 }
 
-supervision_scope* scope_of_root(const cell& root) noexcept {
+const supervisor_place* place_of_supervisor(const cell& x) noexcept {
   using made_by = factory<supervisor, supervisor_place, supervisor::builder>;
-  if (!root.type().is_same_class(actor_type_of<supervisor>)) return nullptr;
-  const auto& arguments = static_cast<const made_by*>(root.arguments())->arguments;
-  return std::get<supervisor_place>(arguments).scope.get();
+  if (!x.type().child_report || !x.type().is_same_class(actor_type_of<supervisor>)) return nullptr;
+  return &std::get<supervisor_place>(static_cast<const made_by*>(x.arguments())->arguments);
+}
+
+const cell& root_above(const cell& x) noexcept {
+  const cell* root = &x;
+  while (root->parent()) root = root->parent();
+  return *root;
+}
+
+supervision_scope* scope_of_root(const cell& root) noexcept {
+  const supervisor_place* const place = place_of_supervisor(root);
+  return place ? place->scope.get() : nullptr;
 }
 
 }  // namespace coppice::detail

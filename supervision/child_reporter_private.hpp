@@ -31,6 +31,10 @@ void pass_report(decision& to, report_kind kind, child_index index, const cell* 
                  std::uint32_t incarnation, exit_reason&& why, std::chrono::milliseconds now,
                  decision::actions& out);
 
+/// Null unless `x` is an ordinary supervisor: not a dynamic one, and not a group.
+const supervisor_place* place_of_supervisor(const cell& x) noexcept;
+/// The ancestor without a parent, or `x` itself.
+const cell& root_above(const cell& x) noexcept;
 /// The scope of the tree with this root. Null: it is not the root of a tree.
 supervision_scope* scope_of_root(const cell& root) noexcept;
 

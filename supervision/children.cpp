@@ -2,9 +2,12 @@
 #include <coppice/supervision/children.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
+#include <coppice/supervision/detail/owned_subtree.hpp>
 #include <coppice/supervision/group_declarations_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/modes/mode_watcher_private.hpp>
+#include <coppice/supervision/owned/owned_depth_private.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -160,6 +163,7 @@ cell_options options_for(const child_spec& spec) noexcept {
 cell_ptr make_child(cell& parent, const actor_type& type, factory_ref made_by,
                     const child_spec& spec, std::string_view id, std::uint32_t index,
                     bool made_once, milliseconds max_wait) {
+  if (nearest_owner(parent)) owned_depth::of(parent).of_child(id).check(parent).value();
   cell_options options = options_for(spec);
   options.max_wait_ms = static_cast<std::uint32_t>(max_wait.count());
   options.keeps_arguments = !made_once;
@@ -203,7 +207,8 @@ detail::cell* children::add_cell(const detail::actor_type& type, detail::factory
                                "'; ids are unique among "
                                "siblings",
                            parent_.path()}};
-  detail::context_of(parent_).note_child(type);
+  // An owned subtree runs on some nodes only, and all nodes of a build must describe it alike.
+  if (!detail::nearest_owner(parent_)) detail::context_of(parent_).note_child(type);
   const auto index = static_cast<std::uint32_t>(book_.cells.size());
   detail::address_book::entry made;
   if (detail::address_book::entry* before = former(spec.id, type, *made_by.type)) {
@@ -253,6 +258,7 @@ std::uint32_t children::copies_here(const group_spec& spec) const {
 /// The copies' mailboxes are the bound: what is in the group's own is passed on at once.
 detail::cell* children::add_group(const detail::actor_type& type, const group_spec& spec,
                                   builder build, detail::replica_maker make_extra) {
+  detail::refuse_in_subtree(parent_, "group", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   if (spec.max_copies > spec.copies && spec.in_hand == 0)
     throw bad_result{
@@ -308,6 +314,7 @@ detail::cell* children::add_guard(const detail::actor_type& type, const guard_sp
 }
 
 detail::mode_flag children::mode(const mode_spec& spec) {
+  detail::refuse_in_subtree(parent_, "mode", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   std::shared_ptr<detail::mode_state> state =
       detail::mode_registry::of(parent_.home()).declare(spec.id, parent_.path());
@@ -338,6 +345,7 @@ detail::supervisor_place children::dynamic_place(const dynamic_spec& spec,
 
 /// The actors' mailboxes are the bound: what is in the group's own is passed on at once.
 dynamic_spec children::keyed_spec(const group_spec& spec) const {
+  detail::refuse_in_subtree(parent_, "group", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   if (spec.copies != 1 || spec.in_hand != 0 || spec.max_copies != 0)
     throw bad_result{

@@ -1,11 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/spawn_child.hpp>
 
-#include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/owned/owned_children_private.hpp>
 
 #include <algorithm>
-#include <memory>
 
 namespace coppice {
 
@@ -13,12 +11,9 @@ namespace detail {
 
 result<cell_ptr> spawn_owned(cell& parent, const spawn_child_options& options,
                              const actor_type& type, factory_ref made_by) {
-  if (const char* const kind = parent.restricted_kind())
-    return error{errc::invalid, std::string{kind} + " cannot spawn a child", parent.path()};
-  if (parent.is_closing())
-    return error{errc::stopped, "an actor that is stopping cannot spawn a child", parent.path()};
-  if (!parent.find_ownership()) parent.set_ownership(std::make_unique<owned_children>(parent));
-  owned_children& all = *owned_children::of(parent);
+  const result<owned_children*> siblings = owned_children::for_spawning(parent);
+  if (!siblings) return siblings.error();
+  owned_children& all = **siblings;
   child_spec spec{.id = options.id ? *options.id : all.next_free_number(),
                   .restart = options.restart,
                   .shutdown = options.shutdown,
@@ -29,13 +24,10 @@ result<cell_ptr> spawn_owned(cell& parent, const spawn_child_options& options,
                   .mailbox_bytes = options.mailbox_bytes,
                   .backoff = options.backoff,
                   .park = options.park};
-  if (const result<void> valid = validate(spec); !valid) {
-    // Like a key, an id often comes from a client, which a route then answers with 400.
-    const bool is_id_valid = validate(child_spec{.id = spec.id}).has_value();
-    return error{errc::invalid, cause_of_kind(is_id_valid ? 0 : invalid_request_kind,
-                                              valid.error().why()->what, parent.path())};
-  }
-  return all.spawn(spec, options.id.has_value(), type, made_by);
+  if (const result<void> valid = all.check_spec(spec); !valid) return valid.error();
+  result<cell_ptr> made = all.make(spec, options.id.has_value(), type, made_by);
+  if (made) all.start(*made, spec, options.id.has_value());
+  return made;
 }
 
 cell_ptr find_owned(const cell& parent, std::string_view id, const actor_type& type) {

@@ -28,8 +28,10 @@ milliseconds until(clock::time_point then) {
   return std::max(std::chrono::duration_cast<milliseconds>(then - clock::now()), milliseconds{0});
 }
 
-/// Adds the owned children of `top` and their descendants, which needs no reply from any of them.
-void fill_owned(tree_node& node, const ref<>& top) {
+void fill(outside& asker, tree_node& node, const supervisor_ref& from, clock::time_point deadline);
+
+/// Adds the owned children of `top` and their descendants. Only a subtree's supervisors are asked.
+void fill_owned(outside& asker, tree_node& node, const ref<>& top, clock::time_point deadline) {
   std::vector<std::pair<tree_node*, ref<>>> owners{{&node, top}};
   while (!owners.empty()) {
     const auto [at, owner] = std::move(owners.back());
@@ -41,6 +43,8 @@ void fill_owned(tree_node& node, const ref<>& top) {
       at->children.push_back(as_tree_node(child, at->path));
       if (detail_ref::get(child.address)->find_ownership())
         owners.emplace_back(&at->children.back(), child.address);
+      else if (child.kind == child_kind::supervisor)
+        fill(asker, at->children.back(), supervisor_at(child.address).value(), deadline);
     }
   }
 }
@@ -61,7 +65,7 @@ void fill(outside& asker, tree_node& node, const supervisor_ref& from, clock::ti
   for (const child_info& child : list->children) {
     node.children.push_back(as_tree_node(child, node.path));
     if (detail_ref::get(child.address)->find_ownership())
-      fill_owned(node.children.back(), child.address);
+      fill_owned(asker, node.children.back(), child.address, deadline);
     else if (const auto below = supervisor_at(child.address))
       fill(asker, node.children.back(), *below, deadline);
   }

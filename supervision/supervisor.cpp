@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/label_private.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/supervision/child_reporter_private.hpp>
 #include <coppice/supervision/children.hpp>
 #include <coppice/supervision/feed_private.hpp>
@@ -301,6 +302,7 @@ void supervisor::carry_out(action& a) {
   switch (a.what) {
     case action::kind::start:
       cell_of(a.child).start(a.drop_mailbox, a.child, mind_->spec().serial);
+      if (cell_->is_tracked()) detail::tracker_of(*cell_).on_spawn(cell_of(a.child));
       arm(a);
       break;
     case action::kind::stop:

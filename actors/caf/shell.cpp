@@ -100,7 +100,7 @@ cell_ptr cell_layout::make(core& home, caf::actor_system& caf_system, const acto
   auto* x = ::new (base + block_size) shell(config, home, type, f, options, parent, index);
   f.move(made_by.object, base + factory_at(f));
   std::memcpy(base + id_at(f, type), id.data(), id.size());
-  x->id_size_ = static_cast<std::uint8_t>(id.size());
+  x->id_size_ = static_cast<std::uint8_t>(std::min(id.find('\0'), id.size()));
   return cell_ptr{x};
 }
 

@@ -55,6 +55,7 @@ struct cell_layout {
   static std::size_t object_at(const factory_type& f, const actor_type& t) noexcept;
   static std::size_t id_at(const factory_type& f, const actor_type& t) noexcept;
 
+  /// A NUL ends the id. The cell keeps the rest too, right behind the id: a keyed actor's long key.
   static cell_ptr make(core& home, caf::actor_system& caf_system, const actor_type& type,
                        factory_ref made_by, std::string_view id, const cell_options& options,
                        cell* parent, std::uint32_t index);

@@ -31,7 +31,7 @@ bool busy_descendants::is_stuck(const cell& x, const entry& e) noexcept {
 
 void busy_descendants::on_spawn(cell& child) {
   const std::lock_guard lock{mutex_};
-  entry_of(child).last_input = ++inputs_;
+  if (!activity_of(child).is_empty()) entry_of(child).last_input = ++inputs_;
 }
 
 void busy_descendants::update(cell& x) {

@@ -65,7 +65,8 @@ cell::cell(core& home, const actor_type& type, const factory_type& made_by,
       is_cleared_(false),
       continues_asks_(false),
       is_of_application_(is_application_class(type)) {
-  if (is_owned_ && parent->find_ownership()->busy) marks_.store(tracked, std::memory_order_relaxed);
+  if (is_owned_ ? parent->find_ownership()->busy != nullptr : parent && parent->is_tracked())
+    marks_.store(tracked, std::memory_order_relaxed);
   gate_.store(is_tracked() ? 0 : std::min(backlog_depth(), first_gate), std::memory_order_relaxed);
   if (options.max_wait_ms > 0) start_shedding(options.max_wait_ms);
 }
@@ -331,7 +332,7 @@ lane::outcome cell::push_at_gate(node* x) noexcept {
 
 [[gnu::noinline]] lane::outcome cell::push_tracked(node* x) noexcept {
   const cell_ptr alive{this};
-  busy_descendants& busy = *parent_->find_ownership()->busy;
+  busy_descendants& busy = tracker_of(*this);
   busy.begin_push(*this, *x);
   const lane::outcome outcome = push_behind_gate(x, true);
   busy.end_push(*this, outcome == lane::outcome::put, this_worker.running == this);
@@ -363,7 +364,7 @@ void cell::mark(cell* running) noexcept {
   work.is_accounted = true;
   const bool again = run(budget, work);
   settle_reserve();
-  if (is_tracked()) parent_->find_ownership()->busy->update(*this);
+  if (is_tracked()) tracker_of(*this).update(*this);
   return again;
 }
 

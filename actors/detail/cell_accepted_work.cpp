@@ -104,7 +104,7 @@ void cell::follow(accepted_work& work) noexcept {
   if (work.now == handlers) {
     for (const turn* t = turns_; t; t = t->next)
       if (t->is_accepted && counts(*t)) return;
-    for_each_wait([](waiting& w) { w.is_accepted = !w.waiter; });
+    if (counts_waits(*this)) for_each_wait([](waiting& w) { w.is_accepted = !w.waiter; });
     work.now = continuations;
   }
   bool is_waiting = false;

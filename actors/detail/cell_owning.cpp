@@ -8,7 +8,8 @@
 namespace coppice::detail {
 
 bool is_owned_by(const cell* x, const cell& owner) noexcept {
-  for (; x && x->is_owned(); x = x->parent())
+  if (!owner.find_ownership()) return false;
+  for (; x; x = x->parent())
     if (x->parent() == &owner) return true;
   return false;
 }
@@ -34,7 +35,7 @@ ownership* cell::find_ownership() const noexcept {
 }
 
 void cell::set_ownership(std::unique_ptr<ownership> made) {
-  if (is_tracked()) made->busy = parent_->find_ownership()->busy;
+  if (is_tracked()) made->busy = nearest_owner(*this)->find_ownership()->busy;
   else if (!is_owned_ && parent_ && parent_->type().forwards)
     made->busy = std::make_shared<busy_descendants>();
   more().owned = std::move(made);

@@ -278,7 +278,8 @@ node* cell::take_waiting_event() noexcept {
 void cell::expect(waiting& w, tick until) {
   w.here = this;
   w.until = until;
-  w.is_accepted = false;
+  // A guard uses one wait for a request's time in its queue, its attempts and its backoffs.
+  w.is_accepted = w.is_accepted && type_->forwards;
   const std::uint32_t count = waits() + 1;
   waiting_count_.store(count, std::memory_order_relaxed);
   if (count <= wait_shelves::few) enlist(w, waiting_);

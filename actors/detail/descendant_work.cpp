@@ -44,7 +44,7 @@ bool descendant_work::has_finished(member& m, busy_descendants& busy) {
   cell& x = *m.actor;
   const accepted_work::stage stage = m.work->now;
   if (stage == accepted_work::stage::finished ||
-      !(x.is_owned() ? busy.is_busy(x) : activity_of(x).is_busy()))
+      !(x.is_tracked() ? busy.is_busy(x) : activity_of(x).is_busy()))
     return true;
   if (stage <= accepted_work::stage::mailbox && m.handled != x.handled()) {
     m.handled = x.handled();

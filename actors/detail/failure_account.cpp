@@ -13,18 +13,12 @@
 
 namespace coppice::detail {
 
-namespace {
-
-/// The actors of a group and the numbered children of a dynamic supervisor can be countless, so
-/// their failures are kept under their parent's path.
 std::string failure_group_of(const cell& failed) {
   const cell& x = topmost_owner(failed);
   const bool is_numbered = x.id().find_first_not_of("0123456789") == std::string_view::npos;
   const cell* const parent = x.parent();
   return parent && (parent->type().forwards || is_numbered) ? parent->path() : x.path();
 }
-
-}  // namespace
 
 std::string failed_work::cause_text() const {
   constexpr std::size_t max_cause_bytes = 600;

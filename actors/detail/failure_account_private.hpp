@@ -28,6 +28,10 @@ namespace coppice::detail {
 class cell;
 struct request;
 struct turn;
+
+/// The actors of a group and the numbered children of a dynamic supervisor can be countless, so
+/// their failures are kept under their parent's path.
+std::string failure_group_of(const cell& failed);
 struct waiting;
 
 /// One failure. Its texts are formatted only on demand. Valid during the call only.

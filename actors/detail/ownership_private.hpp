@@ -42,7 +42,19 @@ class ownership {
   std::uint64_t spawning_message = no_message, first_of_handler = 0;
 };
 
-/// Whether `x`, which may be null, is a descendant of `owner`.
+/// The actor whose end takes `x` along: the parent of `x` if that is an owned child, or else of the
+/// owned subtree that contains it. Null: there is none. Also for signal handlers.
+inline cell* nearest_owner(const cell& x) noexcept {
+  const cell* child = &x;
+  while (child && !child->is_owned()) child = child->parent();
+  return child ? child->parent() : nullptr;
+}
+/// `x` must be tracked.
+inline busy_descendants& tracker_of(const cell& x) noexcept {
+  return *nearest_owner(x)->find_ownership()->busy;
+}
+
+/// Whether `x`, which may be null, is a descendant of `owner`, also through an owned subtree.
 bool is_owned_by(const cell* x, const cell& owner) noexcept;
 /// Whether a descendant of `owner` cannot finish its turn, and hence stop, until `x` is answered.
 bool blocks_descendant(const node& x, const cell& owner) noexcept;
@@ -50,13 +62,13 @@ bool blocks_descendant(const node& x, const cell& owner) noexcept;
 /// actor does that could interleave it. A group must not hold such a request for a successor.
 bool is_callback(const node& x, const cell& actor) noexcept;
 
-/// The nearest of `x` and its ancestors that is not an owned child. Owned children can be countless
-/// and have any names, so their failures and metrics are attributed to it. Also for signal
-/// handlers.
+/// The highest ancestor that owns `x`, or else `x` itself. Owned children and subtrees can be
+/// countless and have any names, so their failures and metrics are attributed to it. Also for
+/// signal handlers.
 template <class Cell>
 Cell& topmost_owner(Cell& x) noexcept {
   Cell* top = &x;
-  while (top->is_owned()) top = top->parent();
+  while (Cell* const owner = nearest_owner(*top)) top = owner;
   return *top;
 }
 

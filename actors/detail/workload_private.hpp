@@ -23,6 +23,9 @@ struct activity {
   bool is_empty() const noexcept { return !is_busy() && !has_postponed; }
 };
 
+/// A supervisor waits for the deadline of a child's start even after that child has started.
+inline bool counts_waits(const cell& actor) noexcept { return !actor.type().child_report; }
+
 /// An actor and its descendants are one unit of work.
 struct workload {
   activity own, descendants;
@@ -69,6 +72,7 @@ class busy_descendants {
     std::uint64_t last_input = 0;  ///< of any descendant
   };
 
+  /// The child is about to start, or is starting.
   void on_spawn(cell& child);
   /// Lists or removes `x`, according to its activity.
   void update(cell& x);

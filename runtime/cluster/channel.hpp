@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/runtime/cluster/detail/channel_feed.hpp>
 #include <coppice/supervision/children.hpp>
+#include <coppice/supervision/detail/owned_subtree.hpp>
 
 #include <concepts>
 #include <string_view>
@@ -88,6 +89,7 @@ struct channel_builder {
                     "coppice: each member of a channel gets a copy, so its event must be "
                     "copy-constructible");
     } else {
+      refuse_in_subtree(*detail_ref::get(to.self()), "channel", id);
       const ref<E> feed = to.add<channel_feed<E>>(channel_spec(id));
       declare_channel(*detail_ref::get(feed), channel_event_type::of<E>());
       return channel_ref<E>{feed};

@@ -3,6 +3,8 @@
 
 #include <coppice/actors/outside_gate_private.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/cluster/local_cluster_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
 #include <optional>
@@ -22,8 +24,11 @@ cluster::~cluster() = default;
 
 std::unique_ptr<cluster> cluster_shell_access::make(system& home, cluster_options options,
                                                     std::unique_ptr<wire::carrier> carrier) {
-  return std::unique_ptr<cluster>{new cluster{
+  std::unique_ptr<cluster> made{new cluster{
       std::make_unique<cluster::implementation>(home, std::move(options), std::move(carrier))}};
+  detail::context_of(detail::core_of(home)).cluster =
+      std::make_shared<detail::local_cluster>(*made);
+  return made;
 }
 cluster_shell& cluster_shell_access::of(cluster& c) noexcept { return c.impl_->shell; }
 

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/address_numbers_private.hpp>
 #include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
@@ -34,7 +35,7 @@ bool can_be_refused(const death_report& r) {
 /// Its messages are blamed on its parent, which is neither a group of replicas nor a keyed one.
 /// Owned children are treated alike, unless a key tells them apart.
 bool is_dynamic_child(const cell& x, const culprit& who) {
-  if (x.is_owned()) return who.key.view().empty();
+  if (nearest_owner(x)) return who.key.view().empty();
   return x.parent() && who.group.view() != who.actor.view() && !who.is_replica &&
          !x.parent()->type().routes_keys;
 }

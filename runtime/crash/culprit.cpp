@@ -63,9 +63,9 @@ void culprit::identify(const cell& running, const event_type* message, bool is_s
   append_path(group, parent && (has_key || is_numbered(top)) ? *parent : top);
   // The owner may pass the same event on, and is innocent. A child's start counts as that of its
 // key.
-  if (running.is_owned() && message) group << "/*";
+  if (&running != &top && message) group << "/*";
   if (has_key && parent->type().keyed) key << top.id();
-  is_replica = parent && parent->type().forwards && !has_key && !running.is_owned();
+  is_replica = parent && parent->type().forwards && !has_key && &running == &top;
 }
 
 void culprit::identify_running() noexcept {
@@ -77,9 +77,9 @@ void culprit::identify_running() noexcept {
                            !message.event->has_identifying_fields;
   const text receiver = is_internal ? std::exchange(group, {}) : group;
   label << own_label(*running);
-  if (const cell* const supervisor = topmost_owner(*running).parent();
-      supervises_connections(supervisor) && is_in_lifecycle(*running, message.event))
-    return blame_connections(*supervisor);
+  for (const cell* x = running; x; x = nearest_owner(*x))
+    if (supervises_connections(x->parent()) && is_in_lifecycle(*running, message.event))
+      return blame_connections(*x->parent());
   payload = message.hash();
   if (payload != 0) group = receiver;
 }

@@ -7,6 +7,7 @@
 #include <coppice/runtime/durable/rows/group_rows_private.hpp>
 #include <coppice/runtime/durable/rows/row_sweeper_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/supervision/detail/owned_subtree.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <memory>
@@ -86,6 +87,7 @@ void durable_turns::check(const cell& parent, const group_spec& spec, const stat
                           const std::vector<schema_use>& events,
                           const std::vector<schema_use>& replies,
                           const std::vector<collection_spec>& collections) {
+  refuse_in_subtree(parent, "group", spec.id);
   durable_registry& registry = durable_registry::of(parent.home());
   if (!registry.open_store)
     throw bad_result{error{errc::invalid,

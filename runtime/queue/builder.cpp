@@ -2,6 +2,7 @@
 #include <coppice/runtime/queue/detail/builder.hpp>
 
 #include <coppice/runtime/durable/detail/registry.hpp>
+#include <coppice/supervision/detail/owned_subtree.hpp>
 #include <coppice/supervision/group_declarations_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -65,6 +66,7 @@ ref<> add_registered_partitions(children& to, const group_spec& group, const que
 }  // namespace
 
 group_spec partition_group(const cell& parent, const queue_spec& spec, bool has_consumer) {
+  refuse_in_subtree(parent, "queue", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   group_spec group{.id = spec.id, .role = spec.role};
   group.child.start_deadline = std::chrono::hours{1};  // a partition reads its backlog

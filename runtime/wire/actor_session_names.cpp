@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/runtime/wire/exchange_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -105,7 +106,7 @@ void actor_session::put_ref(writer& to, cell& x, std::size_t appended) {
   to.unsigned_integer(export_handle(&x));
   to.unsigned_integer(x.number());
   to.text(x.path());
-  to.boolean(x.ends_with_incarnation() || x.is_owned());
+  to.boolean(x.ends_with_incarnation() || detail::nearest_owner(x));
 }
 
 cell_ptr actor_session::get_ref(reader& from, std::size_t& appended, ref_use use) {

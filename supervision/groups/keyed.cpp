@@ -5,7 +5,7 @@
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
-#include <coppice/actors/detail/hex_private.hpp>
+#include <coppice/actors/detail/key_id_private.hpp>
 #include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/memory_pressure.hpp>
 #include <coppice/actors/detail/ownership_private.hpp>
@@ -24,19 +24,6 @@ namespace {
 
 /// Events buffered for an actor that is being passivated: the default mailbox capacity.
 constexpr std::size_t max_buffered_events = 10'000;
-
-/// Escapes and shortens a key, for use as one path segment and as one word in a log line.
-std::string id_of(const std::string& key) {
-  constexpr std::size_t longest_id = 64;
-  std::string id;
-  for (const char c : key) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte > ' ' && byte != '/' && byte != '%' && byte != 0x7f) id += c;
-    else append_hex(id += '%', byte, 2, hex_case::upper);
-    if (id.size() > longest_id) return id.substr(0, longest_id - 3) + "...";
-  }
-  return id;
-}
 
 bool is_number_below(const std::string& key, std::uint32_t end) noexcept {
   const std::uint64_t number = number_in(key);
@@ -116,7 +103,7 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
                std::to_string(key.size()),
            invalid_request_kind);
   else if (limits_.always > 0 && !is_number_below(key, limits_.always))
-    refuse(x, errc::invalid, "the group has no partition '" + id_of(key) + "'");
+    refuse(x, errc::invalid, "the group has no partition '" + id_of_key(key) + "'");
   else if (limits_.always == 0 && !limits_.alone && is_ordered_by_another_key(*x, key))
     refuse(x, errc::later,
            "the queue's node and the consumer's node run builds in which the event has different "
@@ -253,7 +240,7 @@ keyed_group::entry* keyed_group::find_or_make(std::string&& key) {
 void keyed_group::start_keyed(const std::string& key, const actor_type& type, factory_ref made_by) {
   entry& e = *made_;
   if (e.index != no_child && by_index_[e.index] == &e) by_index_[e.index] = nullptr;
-  e.index = start_named({&type, made_by}, id_of(key));
+  e.index = start_named({&type, made_by}, id_with_key(key));
   e.actor = cell_ptr{child_at(e.index)};
   if (e.index >= by_index_.size()) by_index_.resize(e.index + 1);
   by_index_[e.index] = &e;

@@ -23,7 +23,6 @@ namespace coppice::detail {
 class guard::dispatcher {
  public:
   dispatcher(guard& of, cell_ptr to, const guard_spec& spec, reply_check is_failure);
-  ~dispatcher() { open_.value = waiting_.value = 0; }
 
   void take(request* x, const guarded_type& type);
   void pass_on(node* x) noexcept { to_->send(x); }
@@ -41,6 +40,25 @@ class guard::dispatcher {
     bool operator<(const position& other) const noexcept {
       return std::pair{is_ordinary, arrival} < std::pair{other.is_ordinary, other.arrival};
     }
+  };
+
+  /// This guard's part of a gauge. The guards in the owned subtrees of one group share their
+/// series.
+  class gauge_share {
+   public:
+    explicit gauge_share(metric_series& of) noexcept : series_(of) {}
+    ~gauge_share() { set(0); }
+    gauge_share(const gauge_share&) = delete;
+    gauge_share& operator=(const gauge_share&) = delete;
+
+    void set(std::size_t value) noexcept {
+      if (value != own_) series_.add(static_cast<double>(value) - static_cast<double>(own_));
+      own_ = value;
+    }
+
+   private:
+    metric_series& series_;
+    std::size_t own_ = 0;
   };
 
   cell& here() const noexcept { return *guard_.cell_; }
@@ -83,7 +101,8 @@ class guard::dispatcher {
   std::uint64_t order_ = 0;
   bool closed_ = false;
   std::minstd_rand random_;
-  metric_series &open_, &waiting_, &repeats_;
+  gauge_share open_, waiting_;
+  metric_series& repeats_;
 };
 
 /// One request, from its acceptance until its reply. It is always waiting: in the queue, for a

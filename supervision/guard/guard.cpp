@@ -3,6 +3,8 @@
 
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/deferral_scope.hpp>
+#include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/log.hpp>
 
 #include <algorithm>
@@ -14,6 +16,12 @@ namespace {
 
 /// How often a stopping guard checks whether the attempts in flight have ended.
 constexpr std::chrono::milliseconds guard_stop_poll_interval{5};
+
+/// Owned subtrees can be countless, and a series is never removed.
+std::string guard_label(const cell& guard) {
+  return nearest_owner(guard) ? failure_group_of(guard) + "/*/" + std::string{guard.id()}
+                              : guard.path();
+}
 
 }  // namespace
 
@@ -33,12 +41,13 @@ guard::dispatcher::dispatcher(guard& of, cell_ptr to, const guard_spec& spec,
                                               here().home().seed ^ here().number())),
       open_(here().home().metrics.own(metric_kind::gauge, "coppice_guard_open",
                                       "1 while a guard's breaker is open.",
-                                      {{"guard", of.path()}})),
+                                      {{"guard", guard_label(here())}})),
       waiting_(here().home().metrics.own(metric_kind::gauge, "coppice_guard_waiting",
                                          "Requests waiting in a guard's queue.",
-                                         {{"guard", of.path()}})),
+                                         {{"guard", guard_label(here())}})),
       repeats_(here().home().metrics.own(metric_kind::counter, "coppice_guard_repeats_total",
-                                         "Retries made by a guard.", {{"guard", of.path()}})) {}
+                                         "Retries made by a guard.",
+                                         {{"guard", guard_label(here())}})) {}
 
 void guard::dispatcher::take(request* x, const guarded_type& type) {
   x->stage = request_stage::waiting;  // the target has not received it yet
@@ -183,7 +192,7 @@ void guard::dispatcher::record_outcome(const guarded_ask& x, bool healthy,
   rules_.ended(here().now(), healthy, x.probe, random_());
   if (was_open || rules_.is_breaker_open()) publish_health();
   if (rules_.is_breaker_open() == was_open) return;
-  open_.value = was_open ? 0 : 1;
+  open_.set(was_open ? 0 : 1);
   if (was_open) return log(guard_, "the breaker has closed: asks are passed on again");
   log(guard_, log_level::warning,
       "the breaker has opened: asks are refused until a probe is answered",

@@ -90,7 +90,7 @@ void guard::dispatcher::serve() {
       admit(x, now);
     else shed(x, admission_.shed_cause());
   }
-  waiting_.value = static_cast<double>(wait_queue_.size());
+  waiting_.set(wait_queue_.size());
   note_if_idle();
 }
 
@@ -153,7 +153,7 @@ void guard::dispatcher::close() {
     dequeue(x);
     give_up(x, errc::stopped, "the guard is stopping");
   }
-  waiting_.value = 0;
+  waiting_.set(0);
 }
 
 }  // namespace coppice::detail

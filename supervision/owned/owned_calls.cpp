@@ -38,9 +38,14 @@ class owned_children::agent_actor
   child_counts on(const count_children&) const {
     const access locked{all_};
     if (!all_.current_) return {};
-    const child_numbers n = all_.current_->rules.count();
-    const std::uint32_t unlisted = all_.current_->successors;
-    return {n.specs, n.active - unlisted, 0, n.workers - unlisted};
+    const decision& rules = all_.current_->rules;
+    child_numbers n = rules.count();
+    n.active -= all_.current_->successors;
+    if (all_.current_->successors > 0)
+      for (child_index c = rules.first(); c != no_child; c = rules.next(c))
+        if (all_.is_successor(c))
+          --(rules.spec(c).kind == child_kind::supervisor ? n.supervisors : n.workers);
+    return {n.specs, n.active, n.supervisors, n.workers};
   }
   result<child_spec> on(const get_childspec& call) const {
     const access locked{all_};

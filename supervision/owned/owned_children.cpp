@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/busy_wait_private.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/feed.hpp>
 
 #include <algorithm>
@@ -16,6 +17,11 @@ namespace {
 constexpr supervisor_spec owner_spec{.strategy = strategy::simple_one_for_one,
                                      .intensity = {1'000'000, std::chrono::milliseconds{1}},
                                      .per_child = intensity{}};
+
+/// A subtree's cells and its supervisor's address book refer to each other until the book is ended.
+void end_subtree_of(const cell& child, const exit_reason& why) {
+  if (const supervisor_place* const place = place_of_supervisor(child)) place->book->end_all(why);
+}
 
 }  // namespace
 
@@ -55,47 +61,55 @@ owned_children::owned_children(cell& owner) : owner_(owner), may_block_(owner.ha
   if (owner.is_owned()) {
     const owned_children& above = *of(*owner.parent());
     scope_ = above.scope_;
-    level_ = above.level_ + 1;
-    path_bytes_ = above.path_bytes_ + 1 + static_cast<std::uint32_t>(owner.id().size());
+    depth_ = above.depth_.of_child(owner.id());
     return;
   }
-  const cell* root = &owner;
-  while (root->parent()) root = root->parent();
-  scope_ = scope_of_root(*root);
-  path_bytes_ = static_cast<std::uint32_t>(owner.path().size());
+  scope_ = scope_of_root(root_above(owner));
+  depth_ = owned_depth::of(owner);
 }
 
 // ---- the owner's calls --------------------------------------------------------------------------
+
+result<owned_children*> owned_children::for_spawning(cell& owner) {
+  if (const char* const kind = owner.restricted_kind())
+    return error{errc::invalid, std::string{kind} + " cannot spawn a child", owner.path()};
+  if (owner.is_closing())
+    return error{errc::stopped, "an actor that is stopping cannot spawn a child", owner.path()};
+  if (!owner.find_ownership()) owner.set_ownership(std::make_unique<owned_children>(owner));
+  return of(owner);
+}
 
 std::string owned_children::next_free_number() {
   for (;;)
     if (std::string id = std::to_string(++last_number_); !has_named_number_ || !find(id)) return id;
 }
 
-result<void> owned_children::check_limits(std::string_view id) const {
-  const auto refuse = [this](const std::string& why) {
-    return error{errc::limit, "cannot spawn a child: " + why, owner_.path()};
-  };
-  if (size.load(std::memory_order_relaxed) >= max_children)
-    return refuse("an actor has at most " + std::to_string(max_children) +
-                  " children; spread them over more parents");
-  if (level_ > max_levels)
-    return refuse("the depth of owned children is limited to " + std::to_string(max_levels) +
-                  " levels; look for an endless recursion, or make the tree wider");
-  if (path_bytes_ + 1 + id.size() > max_path_bytes)
-    return refuse("its path would exceed " + std::to_string(max_path_bytes) +
-                  " bytes; use shorter ids, or reduce the depth to fewer levels");
-  return {};
+result<void> owned_children::check_spec(const child_spec& spec) const {
+  const result<void> valid = validate(spec);
+  if (valid) return {};
+  // Like a key, an id often comes from a client, which a route then answers with 400.
+  const bool is_id_valid = validate(child_spec{.id = spec.id}).has_value();
+  return error{errc::invalid, cause_of_kind(is_id_valid ? 0 : invalid_request_kind,
+                                            valid.error().why()->what, owner_.path())};
 }
 
 /// Only the owner adds children, so the checks hold although the cell is made without the mutex.
-result<cell_ptr> owned_children::spawn(const child_spec& spec, bool is_named,
-                                       const actor_type& type, factory_ref made_by) {
-  if (is_named && find(spec.id))
+result<void> owned_children::check_place(const std::string& id, bool is_named) {
+  if (is_named && find(id))
     return error{errc::already_started,
-                 "child '" + spec.id + "' already exists: use find_child, or stop_child first",
+                 "child '" + id + "' already exists: use find_child, or stop_child first",
                  owner_.path()};
-  if (const result<void> allowed = check_limits(spec.id); !allowed) return allowed.error();
+  if (size.load(std::memory_order_relaxed) >= max_children)
+    return error{errc::limit,
+                 "cannot spawn a child: an actor has at most " + std::to_string(max_children) +
+                     " children; spread them over more parents",
+                 owner_.path()};
+  return depth_.of_child(id).check(owner_);
+}
+
+result<cell_ptr> owned_children::make(const child_spec& spec, bool is_named, const actor_type& type,
+                                      factory_ref made_by) {
+  if (const result<void> allowed = check_place(spec.id, is_named); !allowed) return allowed.error();
   has_named_number_ = has_named_number_ || (is_named && number_in(spec.id) != 0);
   cell_options options = options_for(spec);
   options.is_owned = true;
@@ -107,8 +121,11 @@ result<cell_ptr> owned_children::spawn(const child_spec& spec, bool is_named,
   }
   if (std::exchange(spawning_message, owner_.handled()) != owner_.handled())
     first_of_handler = made->number();
-  if (busy) busy->on_spawn(*made);
+  return made;
+}
 
+void owned_children::start(const cell_ptr& made, const child_spec& spec, bool is_named) {
+  if (busy) busy->on_spawn(*made);
   access locked{*this, false};
   if (!current_) open();
   generation& g = *current_;
@@ -122,7 +139,11 @@ result<cell_ptr> owned_children::spawn(const child_spec& spec, bool is_named,
   else g.rules.start_added(at, no_call, g.actions, true);
   apply(locked);
   if (!is_named && last_number_ % spawns_per_batch == 0) next_batch(locked);
-  return made;
+}
+
+void owned_children::end_addresses(cell& child, const exit_reason& why) {
+  end_subtree_of(child, why);
+  child.tell(control::end, why);
 }
 
 cell_ptr owned_children::find(std::string_view id) {
@@ -223,7 +244,7 @@ void owned_children::close() {
   const generation& g = *current_;
   for (child_index c = g.rules.first(); c != no_child; c = g.rules.next(c)) {
     reporter().report_removal(*g.cells[c]);
-    g.cells[c]->tell(control::end, exit_reason::shutdown());
+    end_addresses(*g.cells[c], exit_reason::shutdown());
   }
   for (auto& [child, caller] : current_->terminations) caller.answer(done{});
   if (g.agent) g.agent->tell(control::end, exit_reason::shutdown());
@@ -348,6 +369,7 @@ void owned_children::remove(const action& a, access& locked) {
   const cell_ptr child = std::move(g.cells[a.child]);
   g.ids.erase(a.child, id_index::hash_of(child->id()));
   if (a.child < g.was_stopped.size()) g.was_stopped[a.child] = false;
+  end_subtree_of(*child, a.reason);
   if (child.get() == locked.reporter) locked.is_reporter_removed = true;
   else child->tell(control::end, a.reason);
   while (auto waiting = g.terminations.extract(a.child)) waiting.mapped().answer(done{});

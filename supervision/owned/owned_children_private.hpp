@@ -5,6 +5,7 @@
 #include <coppice/supervision/child_reporter_private.hpp>
 #include <coppice/supervision/detail/child_deadlines.hpp>
 #include <coppice/supervision/detail/id_index.hpp>
+#include <coppice/supervision/owned/owned_depth_private.hpp>
 
 #include <atomic>
 #include <cstddef>
@@ -24,9 +25,7 @@ namespace coppice::detail {
 /// restarts and ends without waking its owner, and also while the owner is busy.
 class owned_children final : public ownership {
  public:
-  static constexpr std::uint32_t max_children = 1'000'000, max_levels = 1'000;
-  /// Other nodes reject a longer path.
-  static constexpr std::size_t max_path_bytes = 4'096;
+  static constexpr std::uint32_t max_children = 1'000'000;
 
   explicit owned_children(cell& owner);
   /// Null: the actor has never spawned a child.
@@ -39,10 +38,19 @@ class owned_children final : public ownership {
   bool end_children(bool kills) noexcept override;
 
   // ---- for the owner; see spawn_child.hpp -------------------------------------------------------
+  /// Creates the object at the first call. Fails if `owner` may not spawn a child now.
+  static result<owned_children*> for_spawning(cell& owner);
   std::string next_free_number();
-  /// `is_named`: the id is not from `next_free_number`.
-  result<cell_ptr> spawn(const child_spec& spec, bool is_named, const actor_type& type,
-                         factory_ref made_by);
+  result<void> check_spec(const child_spec& spec) const;
+  /// Whether the id is free and the limits allow a child. `is_named`: the id is not from
+  /// `next_free_number`.
+  result<void> check_place(const std::string& id, bool is_named);
+  /// Makes a child's cell, which the caller must pass to `start` or to `end_addresses`.
+  result<cell_ptr> make(const child_spec& spec, bool is_named, const actor_type& type,
+                        factory_ref made_by);
+  void start(const cell_ptr& made, const child_spec& spec, bool is_named);
+  /// Ends the address of a child that is down, and those of its subtree.
+  static void end_addresses(cell& child, const exit_reason& why);
   cell_ptr find(std::string_view id);
   std::vector<cell_ptr> of_class(const actor_type& type);
   bool stop(std::string_view id);
@@ -93,8 +101,6 @@ class owned_children final : public ownership {
     std::mutex& mutex_;
   };
 
-  result<void> check_limits(std::string_view id) const;
-
   // These need the mutex, and all but the first two a generation.
   void open();
   child_index index_of(std::string_view id, bool leaving) const;
@@ -122,8 +128,7 @@ class owned_children final : public ownership {
   cell& owner_;
   const bool may_block_;  ///< the owner has its own thread
   supervision_scope* scope_ = nullptr;  ///< the root's cell keeps it; null outside a tree
-  std::uint32_t level_ = 1;  ///< of the children
-  std::uint32_t path_bytes_ = 0;  ///< of the owner
+  owned_depth depth_;  ///< of the owner
   // Only the owner uses these two.
   std::uint64_t last_number_ = 0;
   bool has_named_number_ = false;  ///< the owner has chosen a number as an id itself

@@ -9,6 +9,7 @@
 #include <coppice/runtime/durable/shard_errors_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
+#include <coppice/supervision/detail/owned_subtree.hpp>
 
 namespace coppice::detail {
 
@@ -47,6 +48,7 @@ task<std::optional<page_summary>> read_short_journal(const store_session& sessio
 
 journal_source::journal_source(children& to, std::string_view id, const ref<>& group,
                                const collection_spec& wanted) {
+  refuse_in_subtree(*detail_ref::get(to.self()), "journal reader", id);
   const durable_registry& registry = durable_registry::of(detail_ref::get(to.self())->home());
   const auto rows = registry.rows_at(group).value();
   declared_ = {rows, &rows->require(wanted)};

@@ -7,6 +7,7 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/topic/subscription_private.hpp>
+#include <coppice/supervision/detail/owned_subtree.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -71,6 +72,7 @@ class subscription_writer final : public actor<store_subscription, subscription_
 
 std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_spec& spec,
                                              const event_type& event, const schema& fields) {
+  refuse_in_subtree(parent, "topic", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   context_of(parent).check_names_of(event, name_check_for(fields));
   auto topic = std::make_shared<topic_context>(spec.id);
@@ -86,6 +88,7 @@ std::shared_ptr<topic_context> find_topic(core& home, const cell* address) {
 
 std::shared_ptr<topic_context> topic_at(const cell& parent, const cell* address,
                                         std::string_view subscription) {
+  refuse_in_subtree(parent, "subscription", subscription);
   if (auto topic = find_topic(parent.home(), address)) return topic;
   throw bad_result{error{errc::invalid,
                          "subscription \"" + std::string{subscription} +
