@@ -207,6 +207,8 @@ detail::cell* children::add_cell(const detail::actor_type& type, detail::factory
                                "'; ids are unique among "
                                "siblings",
                            parent_.path()}};
+  if (type.name.starts_with("coppice::registry<"))
+    detail::refuse_in_subtree(parent_, "registry", spec.id);
   // An owned subtree runs on some nodes only, and all nodes of a build must describe it alike.
   if (!detail::nearest_owner(parent_)) detail::context_of(parent_).note_child(type);
   const auto index = static_cast<std::uint32_t>(book_.cells.size());

@@ -96,6 +96,7 @@ class buffer_budget {
     return held_ > exhausted_from_ && held_ > exhausted_from_ + largest_bytes();
   }
   bool has_limit() const noexcept { return limit_ != 0; }
+  std::uint64_t limit_bytes() const noexcept { return limit_; }
   std::size_t held_bytes() const noexcept { return held_; }
   std::size_t allowed_bytes() const noexcept { return allowed_; }
   /// For the growth of the kernel's receive buffers, which cannot be released.

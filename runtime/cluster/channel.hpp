@@ -51,14 +51,14 @@ void join(const Actor& member, const channel_ref<E>& channel, const Parts&... ke
                 "coppice: an actor that joins a channel must list the channel's event among its "
                 "events");
   detail::join_channel(detail::cell_of::get(member), detail_ref::get(channel),
-                       detail::channel_key<E>(key...));
+                       detail::given_key<E>(key...));
 }
 
 /// Ends that membership, if it exists. Events that were sent before may still arrive.
 template <std::derived_from<actor_base> Actor, class E, class... Parts>
 void leave(const Actor& member, const channel_ref<E>& channel, const Parts&... key) {
   detail::leave_channel(detail::cell_of::get(member), detail_ref::get(channel),
-                        detail::channel_key<E>(key...));
+                        detail::given_key<E>(key...));
 }
 
 namespace detail {

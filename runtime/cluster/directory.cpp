@@ -2,6 +2,7 @@
 #include <coppice/runtime/cluster/directory.hpp>
 
 #include <coppice/runtime/cluster/channel_registry_private.hpp>
+#include <coppice/runtime/cluster/registry/entry_lists_private.hpp>
 
 #include <chrono>
 #include <utility>
@@ -97,12 +98,14 @@ void tree_directory::find(std::string path, std::function<void(cell_ptr, bool)> 
       return;
     }
   }
-  // A supervisor answers only once it has started, and a channel may have members before that.
-  if (const auto channel = detail::channel_registry::of(detail::core_of(home_)).find(path))
-    if (cell_ptr x = channel->own_feed(); x && x->state() == detail::cell_state::running) {
-      answer(std::move(x), true);
-      return;
-    }
+  // A supervisor answers only once it has started, and a channel or a registry is in use before.
+  detail::core& home = detail::core_of(home_);
+  const auto channel = detail::channel_registry::of(home).find(path);
+  if (cell_ptr x = channel ? channel->own_feed() : detail::entry_lists::of(home).receiver_at(path);
+      x && x->state() == detail::cell_state::running) {
+    answer(std::move(x), true);
+    return;
+  }
   detail::cell* to = detail_ref::get(state_->resolver);
   auto* x = new detail::event_node<look_up>({std::move(path), std::move(answer)});
   if (to->push(x) == detail::lane::outcome::put) return;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/cluster/permissions.hpp>
 
+#include <coppice/runtime/cluster/detail/entry_type.hpp>
 #include <coppice/runtime/wire/admin_events_private.hpp>
 
 #include <algorithm>
@@ -53,6 +54,10 @@ bool permissions::allow(const std::vector<std::string>& roles, std::string_view 
   const bool relation =
       event == "coppice.watch" || event == "coppice.link" || event == "coppice.deliver";
   if (rules_.empty()) return true;
+  // A rule names a registry's entries, and not the updates that carry them.
+  if (event.ends_with(detail::entry_update_suffix) &&
+      allow(roles, path, event.substr(0, event.size() - detail::entry_update_suffix.size())))
+    return true;
   return std::any_of(rules_.begin(), rules_.end(), [&](const permission& rule) {
     return std::any_of(rule.roles.begin(), rule.roles.end(), has) &&
            std::any_of(rule.paths.begin(), rule.paths.end(),

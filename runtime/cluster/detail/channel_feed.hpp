@@ -4,7 +4,7 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/runtime/base/detail/event_feed.hpp>
 #include <coppice/runtime/cluster/detail/channel_event.hpp>
-#include <coppice/supervision/detail/event_key.hpp>
+#include <coppice/runtime/cluster/detail/given_key.hpp>
 #include <coppice/supervision/spec.hpp>
 
 #include <concepts>
@@ -34,35 +34,6 @@ void report_channel_gap(cell& feed, bool was_forwarded) noexcept;
 
 template <class E>
 concept replies_with_done = std::same_as<typename E::reply, done>;
-
-template <class E, class Field, class Part>
-std::string channel_key_part(Field E::*, const Part& part) {
-  if constexpr (std::integral<Field> && std::integral<Part>) {
-    return detail::key_part_text(part);
-  } else if constexpr (!std::integral<Field> &&
-                       std::convertible_to<const Part&, std::string_view>) {
-    return std::string{std::string_view{part}};
-  } else {
-    static_assert(std::is_void_v<E>,
-                  "coppice: the key of `join` and `leave` must be a string or an integer, as the "
-                  "event's key is");
-    return {};
-  }
-}
-
-/// The text that `key_of` gives for an event whose key has these values.
-template <class E, class... Parts>
-std::string channel_key(const Parts&... parts) {
-  if constexpr (sizeof...(Parts) == std::tuple_size_v<decltype(key_members<E>())>) {
-    return std::apply(
-        [&](auto... field) { return joined_key({detail::channel_key_part(field, parts)...}); },
-        key_members<E>());
-  } else {
-    static_assert(std::is_void_v<E>,
-                  "coppice: `join` and `leave` take one value for each field of the event's key");
-    return {};
-  }
-}
 
 /// The timer of a channel that waits for members.
 struct channel_wait_due {
