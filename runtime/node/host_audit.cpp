@@ -27,7 +27,7 @@ class host_audit::monitor final : public actor<host_audit_due> {
     const bool has_handed_over = !is_alone && hosts.draining();
     auto elsewhere = declared_groups_of(cell_->home());
     std::erase_if(elsewhere, [&](const auto& each) {
-      return !host_rules::needs_host(each.second) ||
+      return !needs_host(each.second) ||
              (!has_handed_over && context_of(*cell_).has_role(each.second.role));
     });
     log_unknown_roles(elsewhere);
@@ -60,7 +60,7 @@ class host_audit::monitor final : public actor<host_audit_due> {
   void log_unknown_roles(const std::map<std::string, declared_group>& groups) {
     for (const auto& [path, group] : groups) {
       if (!checked_.insert(path).second) continue;
-      const std::string text = host_rules::unknown_role_text(group, of_.nodes->members());
+      const std::string text = unknown_role_text(group, of_.nodes->members());
       if (!text.empty()) of_.warn(text);
     }
     std::erase_if(checked_, [&groups](const std::string& path) { return !groups.contains(path); });
@@ -94,14 +94,6 @@ void host_audit::start(coppice::system& home, sources from) {
 std::vector<missing_host> host_audit::findings() const {
   const std::lock_guard lock{mutex_};
   return findings_;
-}
-
-std::map<std::string, declared_group> declared_groups_of(core& home) {
-  node_context& context = context_of(home);
-  std::map<std::string, declared_group> by_path;
-  for (const declared_group& group : context.get_or_create(context.declarations).all())
-    by_path[group.path] = group;
-  return by_path;
 }
 
 }  // namespace coppice::detail

@@ -6,15 +6,11 @@
 #include <coppice/runtime/node/host_rules_private.hpp>
 
 #include <functional>
-#include <map>
 #include <mutex>
 #include <string>
 #include <vector>
 
 namespace coppice::detail {
-
-/// What the builders of this actor system have added, by path. Any thread.
-std::map<std::string, declared_group> declared_groups_of(core& home);
 
 /// Looks in the background for groups of this node that no node hosts, and logs each group whose
 /// role is not in the cluster file. The shell around `host_rules`. Thread-safe.

@@ -12,10 +12,6 @@ namespace {
 
 bool is_running(opinion of) { return of == opinion::up || of == opinion::suspect; }
 
-bool lists_role(const coppice::member& node, const std::string& role) {
-  return std::ranges::find(node.roles, role) != node.roles.end();
-}
-
 bool has_serving_peer(const host_rules::group& of) {
   return std::ranges::any_of(
       of.elsewhere, [](const group_view::place& x) { return is_running(x.opinion) && !x.leaving; });
@@ -58,7 +54,7 @@ std::string first_names(const std::vector<std::string>& names) {
 
 missing_host explain(const host_rules::group& of, const host_rules::observation& now) {
   const declared_group& group = of.declared;
-  missing_host found{group.path, group.role, host_rules::unknown_role_text(group, now.members)};
+  missing_host found{group.path, group.role, unknown_role_text(group, now.members)};
   if (!found.text.empty()) return found;
   std::map<host_state, std::vector<std::string>> nodes;
   for (const coppice::member& node : now.members)
@@ -92,23 +88,6 @@ std::vector<missing_host> host_rules::observe(const observation& now) {
     if (now.uptime - since >= settling_time) found.push_back(explain(each, now));
   }
   return found;
-}
-
-bool host_rules::needs_host(const declared_group& group) {
-  const bool is_inbox = group.is_added_later && group.path.find(".inbox/") != std::string::npos;
-  return !is_inbox && group.role != role_of_no_node;
-}
-
-std::string host_rules::unknown_role_text(const declared_group& group,
-                                          const std::vector<coppice::member>& members) {
-  const auto has_role = [&group](const coppice::member& node) {
-    return lists_role(node, group.role);
-  };
-  if (group.role.empty() || !needs_host(group) || std::ranges::any_of(members, has_role)) return {};
-  return escaped("no node of the cluster file has the role '" + group.role +
-                     "', which a host of the group " + group.path +
-                     " needs: add it to a node's `roles`, or correct the group's `role`",
-                 escape_style::line);
 }
 
 }  // namespace coppice::detail

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/cluster/cluster.hpp>
+#include <coppice/runtime/cluster/group_roles_private.hpp>
 #include <coppice/runtime/cluster/hosting_private.hpp>
 #include <coppice/supervision/group_declarations_private.hpp>
 
@@ -42,13 +43,6 @@ class host_rules {
   };
 
   std::vector<missing_host> observe(const observation& now);
-
-  /// Whether some node of this cluster has to host the group. An inbox follows its group, and
-  /// another program may consume a queue.
-  static bool needs_host(const declared_group& group);
-  /// A sentence if none of these nodes has the group's role; otherwise empty.
-  static std::string unknown_role_text(const declared_group& group,
-                                       const std::vector<coppice::member>& members);
 
  private:
   std::map<std::string, std::chrono::milliseconds> missing_since_;  ///< uptimes, by path

@@ -6,6 +6,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/actors/readiness.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/cluster/group_roles_private.hpp>
 #include <coppice/runtime/testing/network_private.hpp>
 #include <coppice/runtime/testing/timeline_private.hpp>
 
@@ -343,9 +344,19 @@ struct simulation::implementation {
       cluster_shell_access::of(*n.cluster).crashes().add(report, true);
     if (options.on_start) options.on_start(*nodes[i]);
     n.executor->run_until_idle();
+    log_unknown_roles(i);
     cluster_shell_access::of(*n.cluster).start().value();
     tick(i, n.life);
     n.work();
+  }
+
+  void log_unknown_roles(std::size_t i) {
+    auto& n = at(i);
+    const std::vector<member> members = n.cluster->members();
+    for (const auto& [path, group] :
+         detail::declared_groups_of(detail::core_of(n.executor->system())))
+      if (const std::string text = detail::unknown_role_text(group, members); !text.empty())
+        logged(i, text);
   }
 
   void logged(std::size_t i, const std::string& line) {

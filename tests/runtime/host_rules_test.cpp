@@ -56,7 +56,7 @@ TEST_CASE_FIXTURE(door_view, "a peer with an older cluster file still counts as 
   stock().declared.role = "Data";
   stock().elsewhere = {{"alpha", 1, opinion::suspect, false, false}};
   CHECK(verdict().empty());
-  CHECK_FALSE(detail::host_rules::unknown_role_text(stock().declared, now.members).empty());
+  CHECK_FALSE(detail::unknown_role_text(stock().declared, now.members).empty());
 }
 
 TEST_CASE_FIXTURE(door_view, "a node that starts before its peers only warns, for five minutes") {
