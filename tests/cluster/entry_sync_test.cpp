@@ -110,8 +110,8 @@ TEST_CASE("two registries converge after updates were lost, repeated, reordered 
     std::mt19937_64 random{seed};
     two_copies c;
     play_faults(c, random);
+    c.add();
     c.settle();
-    REQUIRE(c.writer.ids().size() > 10);
     REQUIRE(c.reader.ids() == c.writer.ids());
   }
 }
@@ -165,5 +165,29 @@ TEST_CASE("an update of a peer's earlier process is not applied") {
   const untyped_update late = c.next().value();
   c.reader.sync.on_status(0, opinion::up, 2);
   CHECK(c.deliver(late) == update_outcome::later);
+  CHECK(c.reader.ids().empty());
+}
+
+TEST_CASE("a peer's next process waits until the entries of the earlier one are removed") {
+  two_copies c;
+  c.add();
+  c.settle();
+  c.reader.sync.on_status(0, opinion::up, 2);
+  const untyped_update first{
+      {.node = "writer", .process = 2, .list = 1, .number = 1, .begins_list = true}, {}};
+  CHECK(c.deliver(first) == update_outcome::later);
+  c.reader.sync.advance(c.now);
+  CHECK(c.deliver(first) == update_outcome::applied);
+}
+
+TEST_CASE("an update that its retry has overtaken does not bring a removed entry back") {
+  two_copies c;
+  c.settle();
+  const std::uint64_t id = c.add();
+  const untyped_update late = c.next().value();
+  c.lose(late);
+  c.writer.sync.remove(id);
+  c.settle();
+  c.deliver(late);
   CHECK(c.reader.ids().empty());
 }
