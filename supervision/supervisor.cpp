@@ -301,8 +301,8 @@ void supervisor::apply() {
 void supervisor::carry_out(action& a) {
   switch (a.what) {
     case action::kind::start:
-      cell_of(a.child).start(a.drop_mailbox, a.child, mind_->spec().serial);
       if (cell_->is_tracked()) detail::tracker_of(*cell_).on_spawn(cell_of(a.child));
+      cell_of(a.child).start(a.drop_mailbox, a.child, mind_->spec().serial);
       arm(a);
       break;
     case action::kind::stop:

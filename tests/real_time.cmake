@@ -34,7 +34,7 @@ real_time_files(dashboard nodes)
 real_time_files(durable cluster durable)
 real_time_files(http buffers client door fetch hostile lifecycle origins overload protocol server
                 stream tls trouble)
-real_time_files(ownership blocking eight_workers)
+real_time_files(ownership blocking eight_workers subtree_races)
 real_time_files(process external faults isolated throwing_move)
 real_time_files(queue node_stop watch_thread)
 real_time_files(routes frames)

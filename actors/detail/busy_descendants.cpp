@@ -29,16 +29,25 @@ bool busy_descendants::is_stuck(const cell& x, const entry& e) noexcept {
   return e.handled == x.handled() && x.now() >= std::max(e.handled_at + limit, e.replies_due);
 }
 
+/// A subtree's actor may never get its turn to start, for example below a parked supervisor.
+bool busy_descendants::has_work(const cell& x, bool was_spawned) noexcept {
+  const activity now = activity_of(x);
+  return was_spawned || x.incarnation() > 0 ? !now.is_empty() : now.has_messages;
+}
+
 void busy_descendants::on_spawn(cell& child) {
   const std::lock_guard lock{mutex_};
-  if (!activity_of(child).is_empty()) entry_of(child).last_input = ++inputs_;
+  if (activity_of(child).is_empty()) return;
+  entry& e = entry_of(child);
+  e.last_input = ++inputs_;
+  e.was_spawned = true;
 }
 
 void busy_descendants::update(cell& x) {
   const std::lock_guard lock{mutex_};
-  if (!activity_of(x).is_empty()) entry_of(x);
-  else if (const auto at = all_.find(&x); at != all_.end() && at->second.pushes == 0)
-    all_.erase(at);
+  const auto at = all_.find(&x);
+  if (has_work(x, at != all_.end() && at->second.was_spawned)) entry_of(x);
+  else if (at != all_.end() && at->second.pushes == 0) all_.erase(at);
 }
 
 void busy_descendants::begin_push(cell& to, const node& x) {
@@ -60,7 +69,7 @@ void busy_descendants::end_push(cell& to, bool is_accepted, bool is_own) {
     e.last_input = ++inputs_;
     e.input_until = to.handled() + to.depth();
   }
-  if (--e.pushes == 0 && activity_of(to).is_empty()) all_.erase(at);
+  if (--e.pushes == 0 && !has_work(to, e.was_spawned)) all_.erase(at);
 }
 
 /// A descendant that has just finished is still listed, and may have sent to one that was read

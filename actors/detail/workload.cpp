@@ -10,13 +10,11 @@ activity activity_of(const cell& actor) noexcept {
   const bool is_parked = actor.is_idle();
   const cell_state state = actor.state();
   if (state == cell_state::ended) return {};
-  // In a subtree, the supervisor is active for a child that waits for its turn to start.
-  const bool is_start_due = !is_parked || actor.is_owned() || !actor.is_tracked();
   const bool is_waiting = actor.waits() > 0 && counts_waits(actor);
   return {.has_messages = actor.depth() > 0,
           .has_postponed = actor.postponed_count() > 0,
           .is_active = state == cell_state::down
-                           ? actor.incarnation() == 0 && is_start_due
+                           ? actor.incarnation() == 0
                            : !is_parked || state != cell_state::running || is_waiting};
 }
 

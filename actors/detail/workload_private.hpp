@@ -72,7 +72,7 @@ class busy_descendants {
     std::uint64_t last_input = 0;  ///< of any descendant
   };
 
-  /// The child is about to start, or is starting.
+  /// Before a start. Only a child's first start counts as input.
   void on_spawn(cell& child);
   /// Lists or removes `x`, according to its activity.
   void update(cell& x);
@@ -94,10 +94,12 @@ class busy_descendants {
     tick handled_at = 0;  ///< since when `handled` has had its value
     tick replies_due = 0;
     bool is_newest_own = false;  ///< the last message in its mailbox is from itself
+    bool was_spawned = false;  ///< it was listed by `on_spawn`
   };
 
   // These need the mutex.
   entry& entry_of(cell& x);
+  static bool has_work(const cell& x, bool was_spawned) noexcept;
   static bool has_waiting_input(const cell& x, const entry& e) noexcept;
   static bool has_input(const cell& x, const entry& e) noexcept;
   static bool is_stuck(const cell& x, const entry& e) noexcept;
