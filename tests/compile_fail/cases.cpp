@@ -916,12 +916,14 @@ void mistake(durable_ask<reserve>& pending) {
 
 #elif CASE == 103
 // expect: a durable actor cannot spawn a child
+// expect also: a durable actor cannot spawn a subtree
 // expect also: a durable actor cannot delegate
 // expect also: a durable actor cannot postpone
 struct child : actor<> {};
 struct wrong : durable<reserved, reserve> {};
 void mistakes(wrong& self, reply_slot<reserved> slot) {
   (void)spawn_child<child>(self, {});
+  (void)spawn_subtree(self, "tree", [](children&) {});
   delegate(self, ref<reserve>{}, reserve{}, std::move(slot));
   postpone<reserve>(self, true);
 }

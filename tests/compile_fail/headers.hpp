@@ -30,3 +30,4 @@
 #include <coppice/runtime/tcp/connect.hpp>
 #include <coppice/supervision/children.hpp>
 #include <coppice/supervision/spawn_child.hpp>
+#include <coppice/supervision/spawn_subtree.hpp>

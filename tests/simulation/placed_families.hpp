@@ -6,7 +6,7 @@
 #include <coppice/actors/delegate.hpp>
 #include <coppice/actors/postpone.hpp>
 #include <coppice/actors/reentrant.hpp>
-#include <coppice/supervision/spawn_child.hpp>
+#include <coppice/supervision/spawn_subtree.hpp>
 
 /// Plain actors for `cluster_of_groups` whose work is not only in their own mailbox.
 namespace placed_groups {
@@ -15,8 +15,9 @@ enum class worker_style : std::uint8_t {
   parent,  ///< a grandchild does the job, and asks the actor for a setting meanwhile
   forwarder,  ///< an actor outside the group gives the reply
   postponer,  ///< it postpones its jobs for a moment after each of them
+  subtree,  ///< like `parent`, through the supervisors and the guard of an owned subtree
 };
-inline constexpr std::size_t worker_styles = 3;
+inline constexpr std::size_t worker_styles = 4;
 
 struct read_setting {
   using reply = done;
@@ -63,15 +64,50 @@ class job_relay : public actor<job> {
   const ref<job> doer_;
 };
 
+struct hire_relay {
+  using reply = ref<job>;
+};
+struct hired_relay : job_relay {
+  hired_relay(presence* of, const ref<read_setting>& top, hire_relay) : job_relay(of, top) {}
+};
+
+/// Starts a dynamic child at its first job, and passes all jobs to it.
+class job_foreman : public actor<job> {
+ public:
+  explicit job_foreman(ref<hire_relay> pool) : pool_(std::move(pool)) {}
+  task<result<receipt>> on(const job& x) {
+    if (!relay_) {
+      auto hiring = ask(pool_, hire_relay{}, 30s);
+      const result<ref<job>> hired = co_await hiring;
+      relay_ = hired.value();
+    }
+    auto asked = ask(relay_, x, 30s);
+    co_return co_await asked;
+  }
+
+ private:
+  const ref<hire_relay> pool_;
+  ref<job> relay_;
+};
+
+inline ref<job> add_job_tree(children& tree, presence* of, const ref<read_setting>& top) {
+  const ref<job> foreman = tree.subtree("crew", [&](children& crew) -> ref<job> {
+    return crew.add<job_foreman>("foreman", crew.dynamic<hired_relay, hire_relay>("pool", of, top));
+  });
+  return tree.guard("guard", foreman);
+}
+
 class styled_worker : public actor<job, next_poll, read_setting> {
  public:
   styled_worker(const place& at, worker_style style, ref<answer_later> service)
       : me_(at, path()), style_(style), service_(std::move(service)) {
     if (style == worker_style::parent)
       child_ = spawn_child<job_relay>(*this, {}, &me_, self()).value();
+    const auto build = [this](children& tree) { return add_job_tree(tree, &me_, self()); };
+    if (style == worker_style::subtree) child_ = spawn_subtree(*this, "tree", build).value();
   }
   void on(const job& x, reply_slot<receipt> slot) {
-    if (style_ == worker_style::parent) return delegate(*this, child_, x, std::move(slot));
+    if (child_) return delegate(*this, child_, x, std::move(slot));
     if (style_ == worker_style::forwarder)
       return delegate(*this, service_, answer_later{me_.note(x), x.takes_ms}, std::move(slot));
     slot.answer(me_.note(x));

@@ -299,7 +299,7 @@ TEST_CASE("groups lose nothing without a failure, and converge after failures" *
   }
 }
 
-TEST_CASE("parents, forwarders and postponing actors lose nothing without a failure" *
+TEST_CASE("parents, subtrees, forwarders and postponing actors lose nothing without a failure" *
           seeds::suite()) {
   const seeds all{worker_styles, 500};
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
