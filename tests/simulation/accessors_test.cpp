@@ -2,8 +2,10 @@
 // `cluster_of` and `actor_key`.
 #include "three_trees.hpp"
 
+#include <coppice/actors/outside.hpp>
 #include <coppice/runtime/cluster/cluster_of.hpp>
 #include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/process/isolated.hpp>
 #include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/actor_key.hpp>
@@ -129,6 +131,18 @@ TEST_CASE("builders and actors find their own node's cluster, but isolated actor
   CHECK(c.ask(0, c.at[0].isolated, get_node{})
             .value()
             .value.starts_with("invalid: cluster_of: an isolated actor"));
+}
+
+TEST_CASE("cluster_of returns the cluster of a real node" * doctest::test_suite("real_time")) {
+  const cluster* of_builder = nullptr;
+  ref<get_node> plain;
+  node alone{{.name = "alone", .workers = 1}, [&](children& top) {
+               of_builder = &cluster_of(top);
+               plain = top.add<inquirer>("plain");
+             }};
+  REQUIRE(alone.start());
+  CHECK(of_builder == &alone.cluster());
+  CHECK(outside{alone.system()}.ask(plain, get_node{}, 1min).value().value == "alone");
 }
 
 TEST_CASE("cluster_of fails in an actor system without a node") {

@@ -41,7 +41,7 @@ struct database : actor<break_database> {
 };
 struct web : actor<fetch> {
   explicit web(const ref<break_database>&) {}
-  page on(const fetch&) { return {cluster_of(*this).self(), incarnation()}; }
+  page on(const fetch&) { return {coppice::cluster_of(*this).self(), incarnation()}; }
 };
 
 class application : public coppice::actor<fetch, break_database, find_web> {
@@ -120,12 +120,23 @@ struct hire {
   chore what;
   using reply = ref<chore>;
 };
+/// Its start is its work.
 struct hired_doer : doer {
-  hired_doer(int* count, const hire& order) : doer(count) { send(self(), order.what); }
+  hired_doer(int* count, const hire& order) : doer(count), what(order.what) {}
+  task<> started() {
+    auto working = on(what);
+    co_await working;
+  }
+  const chore what;
 };
 struct hirer : actor<chore> {
   explicit hirer(ref<hire> to) : pool(std::move(to)) {}
-  done on(const chore& x) { return send(pool, hire{x}), done{}; }
+  task<done> on(const chore& x) {
+    auto choosing = pause(1s);
+    co_await choosing;
+    send(pool, hire{x});
+    co_return done{};
+  }
   const ref<hire> pool;
 };
 struct owning_doer : actor<chore> {
@@ -152,7 +163,10 @@ class owner : public actor<chore, locate> {
       case shape::nested:
         return tree.subtree("s", [=](children& s) { return build(s, finished, shape::flat); });
       case shape::dynamic:
-        return tree.add<hirer>("hirer", tree.dynamic<hired_doer, hire>("pool", finished));
+        return tree.add<hirer>(
+            "hirer",
+            tree.dynamic<hired_doer, hire>(
+                dynamic_spec{.own = {.id = "pool"}, .child = {.start_deadline = 1min}}, finished));
       case shape::guarded: return tree.guard("guard", build(tree, finished, shape::flat));
       case shape::owning: return tree.add<owning_doer>("doer", finished);
       case shape::slow_start:

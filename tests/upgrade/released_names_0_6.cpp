@@ -138,7 +138,11 @@ struct spawn_child_options {};
 struct find_child {};
 struct children_of {};
 struct stop_child {};
+struct spawn_subtree {};
+struct actor_key {};
+struct cluster_of {};
 
 /// Each name would be ambiguous if the library declared it too.
 using own_names = std::tuple<reply_set, delegate, time_left, postpone, reentrant_actor, responder,
-                             spawn_child, spawn_child_options, find_child, children_of, stop_child>;
+                             spawn_child, spawn_child_options, find_child, children_of, stop_child,
+                             spawn_subtree, actor_key, cluster_of>;
