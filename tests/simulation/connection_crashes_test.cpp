@@ -4,7 +4,7 @@
 
 #include <coppice/runtime/tcp/listener.hpp>
 #include <coppice/runtime/testing/tcp.hpp>
-#include <coppice/supervision/spawn_child.hpp>
+#include <coppice/supervision/spawn_subtree.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -51,8 +51,14 @@ class fragile_guest : public actor<tcp::frame, tcp::half_closed> {
   const tcp::socket socket_;
 };
 
+struct port_owner : actor<> {
+  explicit port_owner(const children::builder& build) {
+    spawn_subtree(*this, "tree", build).value();
+  }
+};
+
 struct fragile_port {
-  fragile_port() { nodes.start(); }
+  explicit fragile_port(bool is_in_subtree = false) : has_owner(is_in_subtree) { nodes.start(); }
   ~fragile_port() { fatal_step.clear(); }
 
   testing::tcp_peer connect(std::size_t node, const std::string& address = "127.0.0.1:9000") {
@@ -98,8 +104,14 @@ struct fragile_port {
 
   std::string fatal_step;
   int crashes = 0;
-  three_trees<int> nodes{
-      {}, false, [this](children& top, int&, std::size_t node) { build(top, node); }};
+  const bool has_owner;
+  three_trees<int> nodes{{}, false, [this](children& top, int&, std::size_t node) {
+                           const children::builder ports = [this, node](children& to) {
+                             build(to, node);
+                           };
+                           if (has_owner) top.add<port_owner>("owner", ports);
+                           else ports(top);
+                         }};
 };
 
 }  // namespace
@@ -128,6 +140,13 @@ TEST_CASE("crashes in a connection's lifecycle refuse new connections until a tr
     CHECK(port.visit(1));
     CHECK(port.registry(0).read().entries.empty());
   }
+}
+
+TEST_CASE("the connections of a listener in an owned subtree are quarantined too") {
+  fragile_port port{true};
+  port.crash_repeatedly("child");
+  CHECK_FALSE(port.visit(0));
+  CHECK(port.registry(0).outages().contains("/app/owner/tree/guests"));
 }
 
 TEST_CASE("a trial connection runs alone, and is stopped to test its cleanup") {

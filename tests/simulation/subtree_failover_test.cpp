@@ -1,17 +1,22 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Owned subtrees in a cluster: they fail over with their parents, and their work is their parents'.
+#include "eventually.hpp"
 #include "three_trees.hpp"
 
 #include <coppice/actors/delegate.hpp>
 #include <coppice/runtime/cluster/channel.hpp>
 #include <coppice/runtime/cluster/cluster_of.hpp>
+#include <coppice/runtime/dashboard/tree_browser_private.hpp>
 #include <coppice/runtime/process/external.hpp>
 #include <coppice/runtime/queue/activity.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/spawn_subtree.hpp>
 
+#include <functional>
+#include <optional>
 #include <stdexcept>
+#include <string>
 #include <vector>
 
 using namespace simulated_trees;
@@ -216,6 +221,25 @@ struct unwilling : actor<try_later> {
   int attempts = 0;
 };
 
+/// Starts a subtree for each chore, and passes the chore to it.
+struct planter : actor<chore> {
+  struct fragile : actor<chore> {
+    explicit fragile(std::function<void()> how) : crash(std::move(how)) {}
+    done on(const chore& x) {
+      if (x.id == "poison") crash();
+      return {};
+    }
+    const std::function<void()> crash;
+  };
+  planter(std::string ids, std::function<void()> how) : id(std::move(ids)), crash(std::move(how)) {}
+  void on(const chore& x, reply_slot<done> slot) {
+    const auto build = [this](children& tree) { return tree.add<fragile>("fragile", crash); };
+    delegate(*this, spawn_subtree(*this, id += '+', build).value(), x, std::move(slot));
+  }
+  std::string id;
+  const std::function<void()> crash;
+};
+
 struct tally {
   int count = 0;
 };
@@ -379,4 +403,37 @@ TEST_CASE("a subtree's builder refuses what must exist on every node, and regist
   CHECK(errors.size() == 3 * 7);
   for (const std::string& each : errors)
     CHECK_MESSAGE(each.find("cannot be part of /app/owner/tree") != std::string::npos, each);
+}
+
+TEST_CASE("a message that has crashed a node in a subtree is quarantined for its owner's others") {
+  int crashes = 0;
+  three_trees<ref<chore>> c{{}, false, [&](children& top, auto& into, std::size_t node) {
+                              const std::function<void()> crash = [&c, &crashes, node] {
+                                ++crashes;
+                                c.run.segfault(node);
+                                c.run.after(300ms, [&c, node] { c.run.start(node); });
+                              };
+                              into = top.add<planter>("planter", std::to_string(node), crash);
+                            }};
+  c.start();
+  c.send(0, c.at[0], chore{"poison"});
+  c.run.advance(1s);
+  REQUIRE(crashes == 1);
+  CHECK(c.ask(1, c.at[1], chore{"poison"}).error().code() == errc::quarantined);
+  CHECK(c.ask(1, c.at[1], chore{"harmless"}));
+  CHECK(crashes == 1);
+}
+
+TEST_CASE("the dashboard lists and finds the actors of a subtree" *
+          doctest::test_suite("real_time")) {
+  actor_runtime system{{.workers = 1}};
+  supervised_tree tree{system, "app", [](children& top) { top.add<application>("a"); }};
+  REQUIRE(tree.wait_until_up(1min));
+  REQUIRE(tools::eventually_contains([&] { return to_json(tree.snapshot(1min)); }, "tree/web"));
+  dashboard::tree_browser browser{system};
+  CHECK(browser.children(tree, "/app/a", 0, 9).value().rows.at(0).child.kind ==
+        child_kind::supervisor);
+  CHECK(browser.children(tree, "/app/a/tree", 0, 9).value().total == 2);
+  CHECK(browser.search(tree, "web").rows.at(0).path == "/app/a/tree/web");
+  CHECK(tree.stop(1min));
 }
