@@ -268,6 +268,12 @@ detail::cell* children::add_group(const detail::actor_type& type, const group_sp
                                  "\": a pool grows while requests wait for a free replica, so "
                                  "`max_replicas` (`max_copies`) requires `max_in_flight` "
                                  "(`in_hand`): set it, as in .max_in_flight = 1"}};
+  if (spec.rank != 0)
+    throw bad_result{error{errc::invalid,
+                           "group \"" + spec.id + "\": `rank` is " + std::to_string(spec.rank) +
+                               ", but only singletons and keyed groups have ranks: remove it, and "
+                               "use `role` to choose the nodes of these replicas",
+                           parent_.path()}};
   using made_of =
       detail::factory<detail::group, detail::supervisor_place, builder, detail::pool_setup>;
   constexpr const detail::factory_type& made_by =

@@ -14,6 +14,7 @@
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/group_hold_private.hpp>
 #include <coppice/supervision/groups/group_members_private.hpp>
+#include <coppice/supervision/groups/ranking_private.hpp>
 
 #include <map>
 #include <mutex>
@@ -78,7 +79,7 @@ class group_hosts::teller final
 
   // ---- groups of this node ----------------------------------------------------------------------
   void on(const detail::group_opened& g) {
-    open({g.who, g.copies, g.durable, g.singleton, g.queue, g.max_copies, kind_of(g)});
+    open({g.who, g.copies, g.durable, g.singleton, g.queue, g.max_copies, kind_of(g), g.rank});
   }
   void on(const detail::channel_opened& c, reply_slot<done> slot) {
     detail::cell* const feed = detail_ref::get(c.who);
@@ -252,9 +253,8 @@ class group_hosts::teller final
     const auto last = std::make_shared<collected>(std::move(slot));
     for (const auto& [path, g] : groups_)
       ask(g.who, detail::get_group_state{}, period)
-          .then([this, last, group = path,
-                 avoids = g.avoids()](const result<detail::group_state>& state) {
-            if (state) last->all.groups.push_back({group, *state, peers_.places_of(group, avoids)});
+          .then([last, view = view_of(path, g)](const result<detail::group_state>& state) {
+            if (state) last->all.groups.emplace_back(view).here = *state;
           });
   }
 
@@ -273,10 +273,11 @@ class group_hosts::teller final
     bool durable = false, singleton = false, queue = false;
     std::uint32_t max_copies = 0;
     detail::group_kind kind = detail::group_kind::unknown;
+    std::uint32_t declared_rank = 0;
     /// A channel is updated here and not through its mailbox, which a burst may fill.
     std::shared_ptr<detail::channel_context> channel{};
     std::uint64_t registration = 0;  ///< the first whose announcements list the group
-    start_failures failures{};
+    start_failures failures{declared_rank};
     std::uint64_t epoch = 0;  ///< see `placement_member`
     detail::placement_state placed{};
     bool has_met_peers = false;  ///< as it was last told
@@ -444,6 +445,18 @@ class group_hosts::teller final
     return (g.durable || g.singleton) && !has_store_;
   }
 
+  group_view view_of(const std::string& path, const hosted& g) const {
+    const detail::placement_view now = placement_of(path, g);
+    const detail::placement_member& own = now.members.front();
+    const detail::ranking order{now, [](const detail::placement_member&) { return false; }};
+    return {path,
+            {},
+            peers_.places_of(path, g.avoids()),
+            g.declared_rank,
+            own.is_host() && order.is_on_probation(own),
+            own.has_given_up()};
+  }
+
   bool move_failing_singletons() {
     bool any = false;
     for (auto& [path, g] : groups_) {
@@ -487,7 +500,8 @@ class group_hosts::teller final
     for (const auto& [path, g] : groups_) {
       if (g.copies > 0 && !lacks_store(g))
         all.groups.push_back({path, g.copies, g.failures.rank(), g.queue, g.max_copies, g.kind});
-      if (g.is_placed()) all.placements.push_back({path, g.epoch, g.copies > 0, g.placed});
+      if (g.is_placed())
+        all.placements.push_back({path, g.epoch, g.copies > 0, g.placed, g.declared_rank});
     }
     std::lock_guard lock{others_->guard};
     all.catalog = others_->catalog;
@@ -563,15 +577,14 @@ class group_hosts::teller final
     g.channel->peers.set(std::move(reachable));
     g.channel->set_peers(places);
   }
-  std::shared_ptr<const detail::group_members> members_of(hosted& g, const std::string& path) {
-    const detail::node_context& context = detail::context_of(*cell_);
-    g.has_met_peers = g.has_met_peers || knows_peers_groups();
-    auto all = std::make_shared<detail::group_members>();
-    all->view.has_met_peers = g.has_met_peers;
-    all->view.has_earlier_release = peers_.has_peer_that_only_hashes();
-    all->view.is_held_back = g.durable && hold_ == detail::group_hold::held_back;
-    all->view.reach = context.reachable.count();
-    all->view.members.push_back(
+  detail::placement_view placement_of(const std::string& path, const hosted& g) const {
+    detail::placement_view view{.members = peers_.members_of(path),
+                                .has_met_peers = g.has_met_peers,
+                                .has_earlier_release = peers_.has_peer_that_only_hashes(),
+                                .is_held_back = g.durable && hold_ == detail::group_hold::held_back,
+                                .reach = detail::context_of(*cell_).reachable.count()};
+    view.members.insert(
+        view.members.begin(),
         {.name = others_->self,
          .epoch = g.epoch,
          .has_role = g.copies > 0,
@@ -580,9 +593,17 @@ class group_hosts::teller final
          .is_ready = ready_ && (!g.durable || hold_ == detail::group_hold::none),
          .bypass = bypasses_self_ ? detail::bypass_level::durable : detail::bypass_level::none,
          .is_responding = true,
-         .rank = g.failures.rank()});
-    for (detail::placement_member& m : peers_.members_of(path)) {
-      if (m.has_role) {
+         .rank = g.failures.rank(),
+         .declared_rank = g.declared_rank,
+         .state = {.is_established = g.placed.is_established}});
+    return view;
+  }
+  std::shared_ptr<const detail::group_members> members_of(hosted& g, const std::string& path) {
+    g.has_met_peers = g.has_met_peers || knows_peers_groups();
+    auto all = std::make_shared<detail::group_members>();
+    all->view = placement_of(path, g);
+    for (detail::placement_member& m : std::exchange(all->view.members, {})) {
+      if (m.has_role && m.node != 0) {
         ref<> there = address_on(m.name, path);
         if (!there) continue;
         all->hosts[m.node] = {std::move(there), peers_.stalled_shards(m.node - 1)};

@@ -20,7 +20,7 @@ namespace coppice {
 struct hosted_group {
   std::string path;
   std::uint32_t copies = 0;
-  std::uint64_t rank = 0;  ///< for a singleton; see `start_failures`
+  std::uint64_t rank = 0;  ///< see `placement_member`
   bool may_be_queue = true;  ///< an older node does not send it
   std::uint32_t max_copies = 0;  ///< that a pool can grow to
   detail::group_kind kind = detail::group_kind::unknown;
@@ -35,6 +35,7 @@ struct group_placement {
   std::uint64_t epoch = 0;
   bool has_role = false;
   detail::placement_state state{};
+  std::uint32_t declared_rank = 0;
 
   bool operator==(const group_placement&) const = default;
 };
@@ -77,6 +78,9 @@ struct group_view {
   std::string path;
   detail::group_state here;
   std::vector<place> elsewhere;
+  std::uint32_t rank = 0;  ///< as this node's builder has declared it
+  bool is_on_probation = false;  ///< see `ranking`
+  bool has_given_up = false;  ///< see `start_failures`
 };
 
 }  // namespace coppice

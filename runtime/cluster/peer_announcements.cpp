@@ -188,6 +188,7 @@ std::vector<placement_member> peer_announcements::members_of(const std::string& 
                    .bypass = p.effective_bypass(),
                    .is_responding = p.bypass == bypass_level::none || p.is_responding,
                    .rank = hosted.rank,
+                   .declared_rank = placed.declared_rank,
                    .state = placed.state});
   }
   return all;

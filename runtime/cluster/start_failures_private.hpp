@@ -17,6 +17,8 @@ class start_failures {
  public:
   using time_point = std::chrono::steady_clock::time_point;
 
+  explicit start_failures(std::uint32_t declared_rank = 0) : rank_(declared_rank) {}
+
   void report(bool failed, time_point now) {
     if (failed && !failing_since_) failing_since_ = now;
     if (failed) return;
@@ -36,7 +38,7 @@ class start_failures {
 
   std::optional<time_point> failing_since_;
   std::chrono::seconds patience_ = first_patience;
-  std::uint64_t rank_ = 0;
+  std::uint64_t rank_;
 };
 
 }  // namespace coppice

@@ -53,9 +53,9 @@ keyed_group::router::router(keyed_group& of, bool runs_here, bool durable)
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
   if (registry_)
-    registry_->send(
-        new event_node<group_opened>({detail_ref::make<group_ref>(of.cell_), runs_here ? 1u : 0u,
-                                      durable, of.limits_.alone, of.limits_.queue}));
+    registry_->send(new event_node<group_opened>(
+        {detail_ref::make<group_ref>(of.cell_), runs_here ? 1u : 0u, durable, of.limits_.alone,
+         of.limits_.queue, 0, runs_here ? of.limits_.rank : 0}));
   else schedule_scan(0);
 }
 

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <array>
-#include <limits>
 #include <utility>
 
 namespace coppice::detail {
@@ -30,9 +29,14 @@ std::uint64_t identity_of(const placement_member& m) {
 
 /// Covers only what a member announces itself, so nodes that reach the same members agree.
 std::uint64_t digest_of(const std::vector<placement_member>& members) {
+  std::set<std::uint32_t> ranks;
+  for (const placement_member& m : members)
+    if (m.has_role) ranks.insert(m.declared_rank);
   std::uint64_t sum = 1;
   for (const placement_member& m : members) {
     std::string text = std::to_string(identity_of(m));
+    // Among equal ranks, nothing moves when a host is established.
+    if (ranks.size() > 1 && m.state.is_established) text += '+';
     for (const bool flag :
          {m.has_role, m.is_withdrawn, m.is_drained, m.state.claim == singleton_claim::releasing})
       text.insert(text.begin(), flag ? '1' : '0');
@@ -75,7 +79,7 @@ void placement::compare_with(const placement_view& before) {
   for (const placement_member& old : std::span{before.members}.subspan(1)) {
     while (current != view_.members.end() && current->node < old.node) ++current;
     const bool is_gone = current == view_.members.end() || current->node != old.node;
-    if (is_host(old) && !is_degraded(old) &&
+    if (old.is_host() && !is_degraded(old) &&
         (is_gone || current->is_suspect || is_bypassed(*current)))
       has_lost_host_ = true;
     if (is_gone) continue;
@@ -135,7 +139,9 @@ void placement::pass_time(tick now) {
 bool placement::needs_time() const noexcept {
   const bool is_waiting = sealed_ < view_.members.size() && !acts_alone_;
   const bool is_unserved = is_any_unserved_ && unserved_for_ < 2 * patience_ms;
-  return !knows_hosts_ || is_waiting || is_unserved || (is_agreed() && state().is_divided);
+  const bool is_settling = self().is_host() && !state().is_established && age_ < settling_ms;
+  return !knows_hosts_ || is_waiting || is_unserved || (is_agreed() && state().is_divided) ||
+         is_settling || probation_.needs_time();
 }
 
 // ---- decisions ----------------------------------------------------------------------------------
@@ -146,6 +152,8 @@ void placement::decide(tick now) {
       kind_ == placement_kind::replicas || kind_ == placement_kind::durable_keys;
   knows_hosts_ = knows_hosts_ || view_.has_met_peers ||
                  (is_choice_safe ? age_ >= short_meeting_ms : age_ > meeting_ms + poll_ms);
+  rank_hosts();
+  if (self().has_role) follow_probation(now);
   list_candidates();
   if (is_singleton()) release_if_due(now);
   follow_agreement();
@@ -172,28 +180,64 @@ bool placement::is_degraded(const placement_member& m) const noexcept {
 
 bool placement::has_healthy_host() const {
   return std::ranges::any_of(
-      view_.members, [this](const placement_member& m) { return is_host(m) && !is_degraded(m); });
+      view_.members, [this](const placement_member& m) { return m.is_host() && !is_degraded(m); });
+}
+
+void placement::rank_hosts() {
+  uses_relapsing_hosts_ = false;  // for the next line
+  uses_relapsing_hosts_ = !has_healthy_host();
+  ranking_ = {view_, [this](const placement_member& m) { return is_degraded(m); }};
+}
+
+bool placement::may_establish() const {
+  if (!knows_hosts_ || !self().is_host()) return false;
+  if (view_.has_earlier_release) return true;
+  if (ranking_.is_on_probation(self()))
+    return std::ranges::all_of(view_.members, [this](const placement_member& m) {
+      return !ranking_.is_incumbent(m) ||
+             std::ranges::count(m.state.approved, identity_of(self())) > 0;
+    });
+  if (std::ranges::any_of(view_.members,
+                          [this](const auto& m) { return ranking_.is_incumbent(m); }))
+    return true;
+  // Of the nodes that start together, the best one goes first, and so needs no probation.
+  return std::ranges::none_of(view_.members, [this](const placement_member& m) {
+    const bool is_starting = m.is_withdrawn && age_ < settling_ms;
+    return m.declared_rank < self().declared_rank && !m.has_given_up() &&
+           (m.is_host() || is_starting);
+  });
+}
+
+void placement::follow_probation(tick now) {
+  placement_state& own = self().state;
+  if (!own.is_established && may_establish()) {
+    own.is_established = true;
+    rank_hosts();
+  }
+  probation_.observe(view_.members, now);
+  own.approved.clear();
+  for (const placement_member& m : view_.members)
+    if (ranking_.is_on_probation(m) && probation_.has_passed(m.node))
+      own.approved.push_back(identity_of(m));
 }
 
 void placement::list_candidates() {
-  uses_relapsing_hosts_ = false;  // for the next line
-  uses_relapsing_hosts_ = !has_healthy_host();
-  std::uint64_t best_rank = std::numeric_limits<std::uint64_t>::max();
-  has_successor_ = false;
-  for (const placement_member& m : view_.members) {
-    if (is_host(m) && !is_degraded(m)) best_rank = std::min(best_rank, m.rank);
-    has_successor_ = has_successor_ || (m.node != here && is_host(m));
-  }
-  is_outranked_ = self().rank > best_rank;
+  has_successor_ = std::ranges::any_of(
+      view_.members, [](const placement_member& m) { return m.node != here && m.is_host(); });
   // With no other node, messages wait here instead of becoming dead letters.
-  const bool is_own_candidate = self().has_role && !view_.is_held_back &&
-                                (!has_successor_ || (is_host(self()) && !is_outranked_));
+  const bool is_own_candidate =
+      self().has_role && !view_.is_held_back &&
+      (!has_successor_ || (self().is_host() && !ranking_.is_outranked(self())));
   candidates_.clear();
   candidate_nodes_.clear();
   is_degraded_.clear();
   for (const placement_member& m : view_.members) {
-    if (m.node == here ? !is_own_candidate : !is_host(m)) continue;
-    is_degraded_.push_back(is_degraded(m) || m.rank > best_rank);
+    if (m.node == here ? !is_own_candidate : !m.is_host()) continue;
+    // Earlier releases use a worse rank while they avoid all better ones.
+    const bool is_outranked = ranking_.is_outranked(m);
+    if (is_outranked && !view_.has_earlier_release && m.state.claim == singleton_claim::none)
+      continue;
+    is_degraded_.push_back(is_degraded(m) || is_outranked);
     candidates_.push_back({route_hash(m.name), is_degraded_.back()});
     candidate_nodes_.push_back(m.node);
   }
@@ -237,20 +281,26 @@ void placement::follow_agreement() {
   if (view_.has_earlier_release) stalled_for_ = disagreed_for_ = 0;
 }
 
-/// Keys move only to a host that has joined, or away from one that is drained.
+/// Keys move only to a host that has joined, or away from one that is drained. All of them move if
+/// the best rank changes.
 void placement::follow_hand_over() {
   const bool is_done =
       knows_hosts_ && std::ranges::all_of(view_.members, [this](const placement_member& m) {
         return !m.has_role || (is_sealed(m) && !m.state.keeps_any());
       });
-  if (!unsettled_.empty()) moved_at_ = seen_at_;
+  if (!unsettled_.empty() || moves_all_keys_) moved_at_ = seen_at_;
+  if (is_done || !hands_over()) recent_owners_.clear();
   std::set<std::uint64_t> settled;
   unsettled_.clear();
+  moves_all_keys_ = false;
   for (const placement_member& m : view_.members) {
     if (!m.has_role) continue;
     const std::uint64_t identity = identity_of(m);
+    const bool is_best = ranking_.is_level_with_best(m);
     if (is_done || !hands_over() || settled_.contains(identity)) settled.insert(identity);
-    else unsettled_.push_back({route_hash(m.name)});
+    else if (is_best) unsettled_.push_back({route_hash(m.name)});
+    if (is_best && m.is_host()) recent_owners_.insert(m.node);
+    moves_all_keys_ = moves_all_keys_ || (!is_best && recent_owners_.contains(m.node));
   }
   settled_ = std::move(settled);
 }
@@ -279,12 +329,14 @@ std::optional<std::uint32_t> placement::owner_of(std::string_view key, tick now)
 }
 
 bool placement::is_moving(std::string_view key, std::uint32_t owner) const {
-  if (unsettled_.empty()) return false;
-  const auto index = std::ranges::find(candidate_nodes_, owner) - candidate_nodes_.begin();
-  // The key is affected if an unsettled member is its owner, or would be but for its drain.
-  const std::array rivals{unsettled_[node_for(key, unsettled_)],
-                          candidates_[static_cast<std::size_t>(index)]};
-  if (node_for(key, rivals) != 0) return false;
+  if (!moves_all_keys_) {
+    if (unsettled_.empty()) return false;
+    const auto index = std::ranges::find(candidate_nodes_, owner) - candidate_nodes_.begin();
+    // The key is affected if an unsettled member is its owner, or would be but for its drain.
+    const std::array rivals{unsettled_[node_for(key, unsettled_)],
+                            candidates_[static_cast<std::size_t>(index)]};
+    if (node_for(key, rivals) != 0) return false;
+  }
   return std::ranges::any_of(view_.members, [&](const placement_member& m) {
     if (!m.has_role) return false;
     return (!is_sealed(m) && !acts_alone_) ||
@@ -346,7 +398,7 @@ bool placement::serves(std::string_view key, tick now) {
   if (is_singleton())
     return state().claim == singleton_claim::waiting || state().claim == singleton_claim::running ||
            is_substitute(now);
-  return knows_hosts_ && is_host(self()) && owner_of(key, now) == here;
+  return knows_hosts_ && self().is_host() && owner_of(key, now) == here;
 }
 
 bool placement::is_foreign(std::string_view key, tick now) {
@@ -358,7 +410,7 @@ bool placement::is_foreign(std::string_view key, tick now) {
 }
 
 bool placement::expects_backlog(tick now) const noexcept {
-  return hands_over() && (!unsettled_.empty() || now - moved_at_ < backlog_ms);
+  return hands_over() && (!unsettled_.empty() || moves_all_keys_ || now - moved_at_ < backlog_ms);
 }
 
 bool placement::may_release() const noexcept {

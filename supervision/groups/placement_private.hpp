@@ -4,6 +4,8 @@
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 #include <coppice/supervision/groups/placement_state_private.hpp>
+#include <coppice/supervision/groups/probation_private.hpp>
+#include <coppice/supervision/groups/ranking_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -42,6 +44,8 @@ class placement {
   static constexpr tick patience_ms = 4'000;
   /// While `needs_time`, `on_time` is due at this interval.
   static constexpr tick poll_ms = 100;
+  /// How long a condition must last to be more than the delay of an announcement.
+  static constexpr tick settling_ms = 1'000;
   static constexpr std::size_t max_kept_keys = 50'000;
 
   struct destination {
@@ -126,9 +130,6 @@ class placement {
   bool is_singleton() const noexcept {
     return kind_ == placement_kind::plain_singleton || kind_ == placement_kind::durable_singleton;
   }
-  static bool is_host(const placement_member& m) noexcept {
-    return m.has_role && !m.is_withdrawn && !m.is_drained;
-  }
   static bool hashes_higher(std::string_view key, const placement_member& a,
                             const placement_member& b);
   bool is_bypassed(const placement_member& m) const noexcept;
@@ -140,6 +141,9 @@ class placement {
   void pass_time(tick now);
   void compare_with(const placement_view& before);
   void decide(tick now);
+  void rank_hosts();
+  bool may_establish() const;
+  void follow_probation(tick now);
   void list_candidates();
   void follow_agreement();
   void follow_hand_over();
@@ -154,6 +158,7 @@ class placement {
   void follow_holder();
   void release_if_due(tick now);
   void claim_if_due(tick now);
+  bool has_better_host() const;
   bool is_challenger() const;
   bool is_holder_bypassed() const;
   bool is_substitute(tick now);
@@ -166,7 +171,9 @@ class placement {
   tick seen_at_;
   tick age_ = 0;  ///< like all durations here, without this node's own pauses
   bool knows_hosts_ = false, has_successor_ = false;
-  bool is_outranked_ = false, has_lost_host_ = false;
+  bool has_lost_host_ = false;
+  ranking ranking_;
+  probation probation_;
   bool uses_relapsing_hosts_ = false;  ///< because the group has no healthy one
   std::vector<std::uint32_t> closed_elsewhere_;
   std::vector<serving_node> candidates_;
@@ -182,7 +189,9 @@ class placement {
   tick moved_at_ = 0;  ///< the last change of the view, or the end of the last hand-over
   bool acts_alone_ = false;  ///< in this view
   std::set<std::uint64_t> settled_;  ///< the members whose arrival or drain moves no more keys
-  std::vector<serving_node> unsettled_;  ///< the other members with the role
+  std::vector<serving_node> unsettled_;  ///< the other members with the role and the best rank
+  std::set<std::uint32_t> recent_owners_;  ///< the hosts with that rank since the last hand-over
+  bool moves_all_keys_ = false;  ///< one of those is still a member, and the best rank has changed
 
   std::uint64_t term_ = 0;
   std::uint64_t rank_at_claim_ = 0;

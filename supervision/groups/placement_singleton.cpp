@@ -10,9 +10,6 @@ namespace coppice::detail {
 
 namespace {
 
-/// How long a condition must last to be more than the delay of an announcement.
-constexpr tick settling_ms = 1'000;
-
 bool holds(const placement_member& m) {
   return m.state.claim == singleton_claim::running || m.state.claim == singleton_claim::releasing;
 }
@@ -57,7 +54,7 @@ void placement::release_if_due(tick now) {
   if (!has_lease) is_yielding_ = false;
   if (term_ != 0) own.generation = term_;
   own.claim = has_lease ? running : waiting;
-  const bool is_unfit = !is_host(self()) || self().rank > rank_at_claim_;
+  const bool is_unfit = !self().is_host() || self().rank > rank_at_claim_;
   bool leaves = view_.is_held_back || is_yielding_;
   if (!hands_over()) {
     leaves = leaves || (has_successor_ && owner_of({}, now) != here);
@@ -65,18 +62,31 @@ void placement::release_if_due(tick now) {
     const placement_member* const holder = find_holder();
     const bool is_outdone =
         holder && holder->node != here && (has_lease || !(holder->is_suspect || is_challenger()));
-    leaves = leaves || is_outdone || (is_unfit && has_successor_);
+    // A node that waits for the lease goes on, because another one would begin that wait again.
+    leaves =
+        leaves || is_outdone || (is_unfit && has_successor_) || (has_lease && has_better_host());
   }
   if (leaves) own.claim = has_lease ? releasing : none;
+}
+
+/// A host that reaches fewer nodes would soon lose the singleton to a challenger.
+bool placement::has_better_host() const {
+  if (!ranking_.is_outranked(self())) return false;
+  return std::ranges::any_of(view_.members, [this](const placement_member& m) {
+    return probation_.has_passed(m.node) && !is_degraded(m) && !ranking_.is_outranked(m) &&
+           m.state.reach >= view_.reach;
+  });
 }
 
 /// The node that reaches the most nodes asks for a lease from which some member is cut off.
 bool placement::is_challenger() const {
   if (kind_ != placement_kind::plain_singleton || unserved_for_ < settling_ms) return false;
   return std::ranges::none_of(view_.members, [this](const placement_member& m) {
-    if (m.node == here || m.is_suspect || (!is_host(m) && !holds(m))) return false;
+    if (m.node == here || m.is_suspect || (!m.is_host() && !holds(m))) return false;
     if (m.state.reach != view_.reach) return m.state.reach > view_.reach;
-    return m.state.claim != singleton_claim::none || hashes_higher(id_, m, self());
+    if (m.state.claim != singleton_claim::none) return true;
+    const std::strong_ordering order = ranking_.compare(m, self());
+    return std::is_eq(order) ? hashes_higher(id_, m, self()) : std::is_lt(order);
   });
 }
 
@@ -87,7 +97,7 @@ bool placement::is_holder_bypassed() const {
 
 /// A substitute runs a durable singleton without claiming it, so a pause does not move it for good.
 bool placement::is_substitute(tick now) {
-  return state().claim == singleton_claim::none && is_host(self()) && is_holder_bypassed() &&
+  return state().claim == singleton_claim::none && self().is_host() && is_holder_bypassed() &&
          owner_of({}, now) == here;
 }
 
@@ -126,7 +136,10 @@ void placement::claim_if_due(tick now) {
   using enum singleton_claim;
   follow_holder();
   placement_state& own = self().state;
-  if (own.claim != none || !knows_hosts_ || !is_host(self()) || is_outranked_) return;
+  if (own.claim != none || !knows_hosts_ || !self().is_host()) return;
+  // A worse rank is never chosen, but it may challenge a holder from which some member is cut off.
+  if (ranking_.is_outranked(self()) && (self().has_given_up() || ranking_.is_on_probation(self())))
+    return;
   const bool is_chosen = owner_of({}, now) == here;
   if (hands_over()) {
     const bool is_expected_elsewhere =
@@ -165,7 +178,7 @@ placement::destination placement::route_to_singleton(tick now) {
   if (is_holder_away ||
       (is_durable && !holder && (has_lost_holder_ || vacant_for_ >= patience_ms + settling_ms)))
     if (const auto owner = owner_of({}, now); owner && !is_avoided(*owner, now))
-      if (*owner != here || is_host(self())) return {send, *owner};
+      if (*owner != here || self().is_host()) return {send, *owner};
   return without_owner();
 }
 

@@ -36,6 +36,10 @@ struct placement_state {
   bool is_divided = false;  ///< it has given up waiting for agreement, and none has lasted since
   /// By partition of a queue, how often this node has closed it for its owner, modulo 256.
   std::vector<std::uint8_t> closed{};
+  /// The host's rank counts in full; see `ranking`. This lasts for as long as the group runs there.
+  bool is_established = false;
+  /// The hosts on probation that have stayed up for long enough, as this node has seen them.
+  std::vector<std::uint64_t> approved{};
 
   bool keeps_any() const noexcept { return keeps_many || !kept.empty(); }
   bool operator==(const placement_state&) const = default;
@@ -53,8 +57,12 @@ struct placement_member {
   bool is_suspect = false;
   bypass_level bypass = bypass_level::none;
   bool is_responding = false;  ///< it is bypassed only because it keeps relapsing
-  std::uint64_t rank = 0;  ///< see `start_failures`
-  placement_state state{};  ///< ignored for this node
+  std::uint64_t rank = 0;  ///< `declared_rank`, unless `start_failures` has raised it
+  std::uint32_t declared_rank = 0;  ///< by the node's builder
+  placement_state state{};  ///< `placement` ignores it for this node
+
+  bool is_host() const noexcept { return has_role && !is_withdrawn && !is_drained; }
+  bool has_given_up() const noexcept { return rank > declared_rank; }
 };
 
 struct placement_view {

@@ -28,6 +28,8 @@ TEST_CASE(
   detail::writer to{bytes};
   detail::placement_state placed{1, true, {9}, false, detail::singleton_claim::running, 4, 5};
   placed.closed = {0, 1};
+  placed.is_established = true;
+  placed.approved = {11};
   detail::encode(to, hosting{"beta",
                              {{"/a", 4, 7, false, 16, detail::group_kind::durable_keyed, 5, true}},
                              false,
@@ -37,7 +39,7 @@ TEST_CASE(
                              8,
                              2,
                              true,
-                             {{"/a", 3, true, placed}},
+                             {{"/a", 3, true, placed, 6}},
                              true,
                              false,
                              true});
@@ -47,8 +49,8 @@ TEST_CASE(
                           "94a2616209c3c2"
                           "940391059106c3"
                           "0802"
-                          "c39194a22f6103c3"
-                          "9a01c39109c2020405c2c2920001"
+                          "c39195a22f6103c3"
+                          "9c01c39109c2020405c2c2920001c3910b06"
                           "c3c2c3"));
   CHECK(std::string{hosting::name} == "coppice.hosting");
   CHECK_FALSE(detail::shapes_differ("{s,[{s,i}],b,b}", detail::shape_of<hosting>()));

@@ -74,6 +74,12 @@ std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_spe
                                              const event_type& event, const schema& fields) {
   refuse_in_subtree(parent, "topic", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
+  if (spec.rank != 0)
+    throw bad_result{error{errc::invalid,
+                           "topic \"" + spec.id + "\": `rank` is " + std::to_string(spec.rank) +
+                               ", but only singletons and keyed groups have ranks: remove it, and "
+                               "use `role` to choose the topic's nodes",
+                           parent.path()}};
   context_of(parent).check_names_of(event, name_check_for(fields));
   auto topic = std::make_shared<topic_context>(spec.id);
   queue_registry::of(parent.home()).add_topic(spec.id, topic);
