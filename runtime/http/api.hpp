@@ -174,6 +174,11 @@ struct group_row {
   /// is of release 0.7 or earlier.
   std::optional<std::string> role{};
   bool is_added_later = false;  ///< below a child that was started by a call
+  std::uint32_t rank = 0;  ///< of this node, see `group_options::rank`
+  /// The node has a better rank than the group's current nodes, but has not been up for long
+  /// enough.
+  bool is_on_probation = false;
+  bool has_given_up = false;  ///< the node could not start the singleton, so it has lost its rank
 };
 struct group_report {
   bool draining = false;

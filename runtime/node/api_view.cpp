@@ -414,6 +414,9 @@ http::group_report api_view::groups() {
     row.last_ago = v.here.last.ago;
     row.is_singleton = v.here.is_singleton;
     row.is_hosted = v.here.copies > 0;
+    row.rank = v.rank;
+    row.is_on_probation = v.is_on_probation;
+    row.has_given_up = v.has_given_up;
     if (const auto found = declared.find(v.path); found != declared.end()) {
       row.is_hosted = detail::context_of(core).has_role(found->second.role);
       row.role = found->second.role;

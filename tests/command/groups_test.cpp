@@ -37,6 +37,24 @@ TEST_CASE("groups are shown with where they run, who else has them, and how fail
       "gamma: nobody listens\n");
 }
 
+TEST_CASE("a group with ranks is shown with the rank of each host") {
+  std::vector<node_groups> nodes;
+  for (const char* last : {R"(,"on_probation":true)", R"(,"rank":1,"start_failed":true)",
+                           R"(,"rank":4294967295)", "", R"(,"hosted":false)"}) {
+    nodes.push_back(read_groups(answer_of_beta(last)).value());
+    nodes.back().report.groups.front().places.clear();
+  }
+  nodes.back().report.groups.push_back({.path = "/unranked"});
+  CHECK(groups_table(nodes).starts_with(
+      "GROUP        NODE  COPIES  IN HAND  ELSEWHERE  WAITING  ALSO ON  RANK\n"
+      "/shop/stock  beta  1 of 2  3        0          4        -        0 (on probation)\n"
+      "/shop/stock  beta  1 of 2  3        0          4        -        1 (start failed)\n"
+      "/shop/stock  beta  1 of 2  3        0          4        -        4294967295\n"
+      "/shop/stock  beta  1 of 2  3        0          4        -        0\n"
+      "/shop/stock  beta  1 of 2  3        0          4        -        -\n"
+      "/unranked    beta  0       0        0          0        -        -\n"));
+}
+
 TEST_CASE("a cluster without groups says so, and an answer of something else is told") {
   CHECK(groups_table({}) == "no groups\n");
   CHECK(read_groups(answer_of_beta("")));

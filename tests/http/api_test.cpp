@@ -309,6 +309,17 @@ TEST_CASE_FIXTURE(fixture, "a node tells its groups") {
                  "\n");
 }
 
+TEST_CASE_FIXTURE(fixture, "a node's rank is the end of its group's report") {
+  node.all_groups.groups = {{.path = "/app", .last_asks = 5, .rank = 4'294'967'295}};
+  CHECK(get("/api/groups")
+            .ends_with(R"("ago_ms":0},"rank":4294967295}]})"
+                       "\n"));
+  node.all_groups.groups = {{.path = "/app", .is_on_probation = true, .has_given_up = true}};
+  CHECK(get("/api/groups")
+            .ends_with(R"(:0,"on_probation":true,"start_failed":true}]})"
+                       "\n"));
+}
+
 TEST_CASE_FIXTURE(fixture, "a queue on Kafka has a lag, which is null until it is known") {
   node.all_queues = {{.queue = "hooks", .on_kafka = true}};
   CHECK(get("/api/queues").ends_with("\"lag\":null}]}\n"));

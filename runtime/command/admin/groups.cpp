@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <future>
 #include <ostream>
+#include <set>
 #include <utility>
 
 #include <boost/json.hpp>
@@ -26,6 +27,22 @@ std::string others_text(const http::group_row& g) {
     else if (p.state != "up") text += " (" + p.state + ')';
   }
   return text.empty() ? "-" : text;
+}
+
+/// The groups for which a node has a rank other than 0.
+std::set<std::string> ranked_groups(const std::vector<node_groups>& nodes) {
+  std::set<std::string> paths;
+  for (const node_groups& n : nodes)
+    for (const http::group_row& g : n.report.groups)
+      if (g.rank > 0 || g.is_on_probation) paths.insert(g.path);
+  return paths;
+}
+
+std::string rank_text(const http::group_row& g) {
+  if (!g.is_hosted.value_or(true)) return "-";
+  const std::string rank = std::to_string(g.rank);
+  if (g.has_given_up) return rank + " (start failed)";
+  return g.is_on_probation ? rank + " (on probation)" : rank;
 }
 
 /// `12 ms`; below one millisecond in microseconds.
@@ -72,6 +89,9 @@ result<node_groups> read_groups(std::string_view text) {
       if (fields.contains("hosted")) row.is_hosted = fields.at("hosted").as_bool();
       if (fields.contains("role")) row.role = as_text(fields.at("role"));
       row.is_added_later = fields.contains("added_later");
+      if (fields.contains("rank")) row.rank = as_number(fields.at("rank"));
+      row.is_on_probation = fields.contains("on_probation");
+      row.has_given_up = fields.contains("start_failed");
       if (const auto* last = g.as_object().if_contains("last_failover")) {
         row.last_asks = as_number(last->at("asks"));
         row.last_slowest =
@@ -89,6 +109,8 @@ result<node_groups> read_groups(std::string_view text) {
 std::string groups_table(const std::vector<node_groups>& nodes) {
   std::vector<std::vector<std::string>> cells{
       {"GROUP", "NODE", "COPIES", "IN HAND", "ELSEWHERE", "WAITING", "ALSO ON"}};
+  const std::set<std::string> ranked = ranked_groups(nodes);
+  if (!ranked.empty()) cells.front().emplace_back("RANK");
   std::string below;
   const auto asked = std::find_if(nodes.begin(), nodes.end(),
                                   [](const node_groups& n) { return n.trouble.empty(); });
@@ -96,13 +118,15 @@ std::string groups_table(const std::vector<node_groups>& nodes) {
     if (!n.trouble.empty()) below += n.name + ": " + n.trouble + '\n';
     if (n.report.draining)
       below += n.name + (n.report.left ? ": is drained\n" : ": is being drained\n");
-    for (const http::group_row& g : n.report.groups)
+    for (const http::group_row& g : n.report.groups) {
       cells.push_back({g.path, n.name,
                        g.running == g.copies
                            ? std::to_string(g.copies)
                            : std::to_string(g.running) + " of " + std::to_string(g.copies),
                        std::to_string(g.in_hand), std::to_string(g.elsewhere),
                        std::to_string(g.waiting), others_text(g)});
+      if (!ranked.empty()) cells.back().push_back(ranked.contains(g.path) ? rank_text(g) : "-");
+    }
     below += failovers(n);
   }
   if (cells.size() == 1)

@@ -31,6 +31,15 @@ function peers({places}) {
   );
 }
 
+function nodeRank(row) {
+  if (row.hosted === false) return muted('not a host');
+  return [
+    count(row.rank ?? 0),
+    row.on_probation && [' ', badge('on probation', 'neutral')],
+    row.start_failed && [' ', badge('start failed')],
+  ];
+}
+
 function lastFailover({last_failover: last}) {
   if (!last) return muted('none');
   return [
@@ -74,6 +83,7 @@ function group(cluster, path, rows) {
         [
           ['Node', row => h('a.name', {href: href('tree', {node: row.node, q: path})}, row.node)],
           ['Status', row => status(cluster, row)],
+          ...(rows.some(row => row.rank || row.on_probation) ? [['Rank', nodeRank]] : []),
           [`${member}s`, row => `${count(row.running)} of ${count(row.copies)}`, 'number'],
           ['In flight', row => number(row.in_hand), 'number'],
           ['Forwarded', row => number(row.elsewhere), 'number'],

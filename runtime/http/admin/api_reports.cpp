@@ -31,6 +31,9 @@ response report_groups(node_view& node) {
       row["last_failover"] = json::object{{"asks", g.last_asks},
                                           {"slowest_us", g.last_slowest.count()},
                                           {"ago_ms", g.last_ago.count()}};
+    if (g.rank > 0) row["rank"] = g.rank;
+    if (g.is_on_probation) row["on_probation"] = true;
+    if (g.has_given_up) row["start_failed"] = true;
     all.push_back(std::move(row));
   }
   return as_json({{"node", node.status().name},
