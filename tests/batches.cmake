@@ -122,6 +122,7 @@ batch(simulation modes outbox overload contested_queue quarantine announcement d
       new_build contested_key replaced_process established_children)
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model)
 batch(simulation placement placement_chaos)
+batch(simulation rank rank_chaos)
 batch(simulation follow remote_room collector zone family_move)
 
 batch(trace context export stored turn wire actor_tools delegation)

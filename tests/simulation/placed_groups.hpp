@@ -25,6 +25,7 @@
 #include <numeric>
 #include <optional>
 #include <set>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -109,6 +110,7 @@ struct options {
   testing::memory_store_options store{.max_latency = 2ms};  ///< its seed is ignored
   /// Adds a group of other actors than `plain_worker`.
   std::function<ref<job>(children&, const group_spec&, const place&)> add_plain_group{};
+  std::map<std::size_t, std::uint32_t> ranks{};  ///< by node, for all groups but the replicas
 };
 
 class cluster_of_groups {
@@ -152,6 +154,9 @@ class cluster_of_groups {
   std::uint32_t host_of(kind of, const std::string& key = "x") {
     return ask(0, of, {key}).value().node;
   }
+  std::uint32_t rank_of(std::size_t node) const {
+    return settings.ranks.contains(node) ? settings.ranks.at(node) : 0;
+  }
   std::vector<std::string> keys_on(std::size_t node, kind of, std::size_t count) {
     std::vector<std::string> keys;
     for (int i = 0; keys.size() < count; ++i)
@@ -185,6 +190,7 @@ class cluster_of_groups {
 
   const options settings;
   std::set<std::size_t> unready;
+  std::set<std::size_t> broken;  ///< the nodes on which no singleton can start
   std::deque<instance> instances;
   std::vector<deed> deeds;
   int failed_chats = 0;
@@ -227,6 +233,8 @@ class presence {
  public:
   presence(place where, const std::string& path)
       : at(std::move(where)), id_(static_cast<int>(at.in->instances.size())) {
+    if (is_singleton(at.of) && at.in->broken.contains(at.node))
+      throw std::runtime_error{"the device is missing"};
     const std::string key = is_singleton(at.of) ? "" : path.substr(path.rfind('/') + 1);
     at.in->instances.push_back({at.of, key, at.node, at.in->now()});
   }
@@ -383,7 +391,10 @@ inline void cluster_of_groups::build(testing::simulated_node& node, children& to
   const auto at = [&](kind of) {
     return place{this, of, static_cast<std::uint32_t>(node.index()), source};
   };
-  const auto spec = [](kind of) { return group_spec{.id = group_ids.at(of), .role = "host"}; };
+  const auto spec = [&](kind of) {
+    return group_spec{
+        .id = group_ids.at(of), .role = "host", .rank = of == replicas ? 0 : rank_of(node.index())};
+  };
   const auto plain = [&](kind of) -> ref<job> {
     if (settings.add_plain_group) return settings.add_plain_group(top, spec(of), at(of));
     if (of == replicas) return top.replicas<plain_worker>(spec(of), at(of));
