@@ -224,7 +224,8 @@ TEST_CASE("options have the defaults of their specs, and convert every field") {
                                                                  .max_wait = 7s,
                                                                  .max_replicas = 8,
                                                                  .inbox = {.capacity = 9},
-                                                                 .idempotency_ttl = 10s},
+                                                                 .idempotency_ttl = 10s,
+                                                                 .rank = 11},
                                                                 {.id = "a",
                                                                  .role = "b",
                                                                  .copies = 2,
@@ -235,7 +236,8 @@ TEST_CASE("options have the defaults of their specs, and convert every field") {
                                                                  .max_wait = 7s,
                                                                  .max_copies = 8,
                                                                  .inbox = {.most = 9},
-                                                                 .idempotency_ttl = 10s});
+                                                                 .idempotency_ttl = 10s,
+                                                                 .rank = 11});
   check_conversion<coppice::guard_spec, coppice::guard_options>({.id = "a",
                                                                  .retry = {.max_attempts = 1},
                                                                  .attempt_timeout = 2s,
