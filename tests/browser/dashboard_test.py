@@ -272,6 +272,14 @@ def groups_are_filtered_and_those_with_problems_come_first(page: Browser, shop: 
     eventually(lambda: require(len(page.texts(".group")) == 1, "the groups are not filtered"))
 
 
+def only_a_group_with_ranks_shows_them(page: Browser, _: Shop) -> None:
+    show(page, "Groups")
+    cells = "[aria-label='/shop/audit'] :is([data-label=Status], [data-label=Rank])"
+    expected = ["running", "0", "no actors", "1", "no actors", "1"]
+    eventually(lambda: require(page.texts(cells) == expected, f"it shows {page.texts(cells)}"))
+    page.see_none("[aria-label='/shop/prices'] td[data-label=Rank]")
+
+
 def a_hidden_tab_requests_nothing(page: Browser, _: Shop) -> None:
     show(page, "Groups")
     page.see("[aria-label='/shop/prices'] tr", "beta", "running")
@@ -349,6 +357,7 @@ STEPS = [
     the_lag_is_the_largest_that_a_node_reports,
     a_failing_message_is_found_and_retried,
     a_waterfall_spans_two_nodes,
+    only_a_group_with_ranks_shows_them,
     groups_are_filtered_and_those_with_problems_come_first,
     a_hidden_tab_requests_nothing,
     a_killed_node_appears,

@@ -16,7 +16,9 @@
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/mode.hpp>
+#include <coppice/supervision/options.hpp>
 #include <coppice/supervision/spawn_child.hpp>
 
 #include <csignal>
@@ -195,6 +197,8 @@ int main(int argc, char** argv) {
     shop_refs shop;
     shop.prices = top.replicas<price_list>(
         {.id = "prices", .role = "data", .copies = 2, .in_hand = 1, .max_copies = 8});
+    top.singleton<statistics>(
+        {.id = "audit", .rank = service.cluster().has_role("admin") ? 0U : 1U});
     top.mode({.id = "basic", .when = {shop.prices}});
     auto sales = top.topic<item_added>("sales");
     top.subscribe("reports", sales, top.replicas<statistics>({.id = "statistics"}));

@@ -14,7 +14,9 @@ function status(cluster, row) {
   if (summary.overloaded.includes(row.path)) return badge('overloaded');
   if (summary.draining) return badge('draining');
   if (row.running < row.copies) return badge('degraded');
-  return row.copies > 0 ? badge('running') : badge('no actors', 'neutral');
+  if (row.copies > 0) return badge('running');
+  if (row.start_failed) return badge('start failed');
+  return badge(row.on_probation ? 'on probation' : 'no actors', 'neutral');
 }
 
 function peers({places}) {
@@ -31,14 +33,7 @@ function peers({places}) {
   );
 }
 
-function nodeRank(row) {
-  if (row.hosted === false) return muted('not a host');
-  return [
-    count(row.rank ?? 0),
-    row.on_probation && [' ', badge('on probation', 'neutral')],
-    row.start_failed && [' ', badge('start failed')],
-  ];
-}
+const nodeRank = row => (row.hosted === false ? muted('none') : count(row.rank ?? 0));
 
 function lastFailover({last_failover: last}) {
   if (!last) return muted('none');
@@ -83,7 +78,7 @@ function group(cluster, path, rows) {
         [
           ['Node', row => h('a.name', {href: href('tree', {node: row.node, q: path})}, row.node)],
           ['Status', row => status(cluster, row)],
-          ...(rows.some(row => row.rank || row.on_probation) ? [['Rank', nodeRank]] : []),
+          ...(rows.some(row => row.rank || row.on_probation) ? [['Rank', nodeRank, 'number']] : []),
           [`${member}s`, row => `${count(row.running)} of ${count(row.copies)}`, 'number'],
           ['In flight', row => number(row.in_hand), 'number'],
           ['Forwarded', row => number(row.elsewhere), 'number'],
