@@ -39,7 +39,7 @@ bool has_run_on(const cluster_of_groups& c, std::uint32_t node, millis since = 0
   });
 }
 
-group_view view_of(cluster_of_groups& c, std::size_t node, kind of) {
+group_view view_of(cluster_of_groups& c, std::size_t node, const std::string& id) {
   using look = group_hosts::look_at_all;
   const auto registry = detail::spawned(c.run[node].system(), "coppice.groups");
   std::optional<testing::executor::question<look>> asked;
@@ -48,8 +48,7 @@ group_view view_of(cluster_of_groups& c, std::size_t node, kind of) {
   });
   c.run.advance(10ms);
   const std::vector<group_view> all = asked.value().take().value().groups;
-  const auto found =
-      std::ranges::find(all, "/app/" + std::string{group_ids.at(of)}, &group_view::path);
+  const auto found = std::ranges::find(all, "/app/" + id, &group_view::path);
   REQUIRE(found != all.end());
   return *found;
 }
@@ -78,10 +77,27 @@ class sleeper : public durable<tally, job, wake_up> {
   const std::size_t node_;
 };
 
-class idle_replica : public actor<wake_up> {
+class idle_actor : public actor<wake_up> {
  public:
   done on(const wake_up&) { return {}; }
 };
+
+class billing : public idle_actor {};
+class projection : public idle_actor {
+ public:
+  explicit projection(std::size_t) {}
+};
+
+/// The examples of docs/concepts/placement.md.
+void add_singletons(children& top, const coppice::cluster& cluster) {
+  top.singleton<billing>({.id = "billing", .rank = cluster.has_role("primary") ? 0U : 1U});
+
+  const auto members = cluster.members();
+  for (std::size_t tag = 0; tag < 6; ++tag) {
+    const std::uint32_t rank = members[tag % members.size()].self ? 0 : 1;
+    top.singleton<projection>({.id = "projection-" + std::to_string(tag), .rank = rank}, tag);
+  }
+}
 
 }  // namespace
 
@@ -167,13 +183,13 @@ TEST_CASE("a preferred node in a crash loop soon takes nothing, and takes all on
       c.run.advance(uptime);
       for (const kind of : ranked_kinds) {
         CHECK(c.ask(0, of, {"k0"}, 100ms).value().node == 2);
-        CHECK(view_of(c, 1, of).is_on_probation);
+        CHECK(view_of(c, 1, group_ids.at(of)).is_on_probation);
       }
       CHECK_FALSE(has_run_on(c, 1, settled));
       if (uptime != 7s || how != testing::crash::killed) continue;
       c.run.advance(64s);
       CHECK(hosts(c) == nodes{1});
-      CHECK_FALSE(view_of(c, 1, plain_keys).is_on_probation);
+      CHECK_FALSE(view_of(c, 1, group_ids.at(plain_keys)).is_on_probation);
     }
 }
 
@@ -255,9 +271,9 @@ TEST_CASE("a node that cannot start a singleton gives way to any rank, until it 
   c.start();
   for (const kind of : {plain_singleton, durable_singleton}) {
     CHECK(c.host_of(of) == 3);
-    CHECK(view_of(c, 2, of).has_given_up);
-    CHECK(view_of(c, 2, of).rank == 2);
-    CHECK(view_of(c, 3, of).rank == highest_rank);
+    CHECK(view_of(c, 2, group_ids.at(of)).has_given_up);
+    CHECK(view_of(c, 2, group_ids.at(of)).rank == 2);
+    CHECK(view_of(c, 3, group_ids.at(of)).rank == highest_rank);
   }
   c.broken.clear();
   c.run.advance(10s);
@@ -276,7 +292,7 @@ TEST_CASE("without ranks, a singleton stays on a node that once failed to start 
   c.run.advance(8s);
   c.broken.clear();
   const receipt first = c.ask(0, plain_singleton, {"x"}).value();
-  REQUIRE(view_of(c, first.node, plain_singleton).has_given_up);
+  REQUIRE(view_of(c, first.node, group_ids.at(plain_singleton)).has_given_up);
   const std::size_t other = first.node % 3 + 1;
   c.run.end(other, testing::crash::killed);
   c.run.start(other);
@@ -322,6 +338,20 @@ TEST_CASE("reminders and the clients of `cluster::group` follow a group to a bet
   CHECK(woken_on.size() == 40);
 }
 
+TEST_CASE("ranks by role, or by position in the cluster file, give each singleton its node") {
+  cluster_of_groups c{
+      {.add = [](testing::simulated_node& n, children& top) { add_singletons(top, n.cluster()); },
+       .adjust =
+           [](testing::simulation_options& o) { o.roles["node-2"].emplace_back("primary"); }}};
+  c.start();
+  for (std::size_t node = 0; node < 4; ++node) {
+    CHECK(view_of(c, node, "billing").here.running == (node == 2 ? 1 : 0));
+    for (std::size_t tag = 0; tag < 6; ++tag)
+      CHECK(view_of(c, node, "projection-" + std::to_string(tag)).here.running ==
+            (node == tag % 4 ? 1 : 0));
+  }
+}
+
 TEST_CASE("replicas, topics and isolated groups refuse a rank") {
   std::vector<std::string> refusals;
   const auto add = [&](testing::simulated_node&, children& top) {
@@ -333,9 +363,9 @@ TEST_CASE("replicas, topics and isolated groups refuse a rank") {
         refusals.push_back(refusal.error().message());
       }
     };
-    try_to([&](const group_options& spec) { top.replicas<idle_replica>(spec); });
+    try_to([&](const group_options& spec) { top.replicas<idle_actor>(spec); });
     try_to([&](const group_options& spec) { top.topic<wake_up>(spec); });
-    try_to([&](const group_options& spec) { top.isolated<idle_replica>(spec, {}); });
+    try_to([&](const group_options& spec) { top.isolated<idle_actor>(spec, {}); });
   };
   cluster_of_groups c{{.add = add}};
   c.run.start(1);
