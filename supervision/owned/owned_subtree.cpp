@@ -25,7 +25,7 @@ result<void> owned_subtree::spawn(cell& parent, std::string_view id,
   if (!siblings) return siblings.error();
   owned_children& all = **siblings;
   const child_spec spec = as_supervisor({.id = std::string{id}, .restart = restart::permanent});
-  if (const result<void> valid = all.check_spec(spec); !valid) return valid;
+  if (const result<void> valid = all.check_spec(spec); !valid) return valid.error();
   if (!build)
     return error{
         errc::invalid,
