@@ -269,10 +269,16 @@ void keyed_group::router::tell_if_empty() {
   registry_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
 }
 
-void keyed_group::router::report_singleton_start(bool failed) const {
-  if (registry_)
-    registry_->send(
-        new event_node<singleton_start>({detail_ref::make<group_ref>(group_.cell_), failed}));
+void keyed_group::router::follow_singleton_start(const control_node& report, bool is_leaving) {
+  using enum singleton_progress::outcome;
+  const auto* const news = report.type == &subtree_news::type_record
+                               ? static_cast<const subtree_news*>(&report)
+                               : nullptr;
+  const auto now =
+      news ? singleton_.on_subtree(news->subtree, news->now) : singleton_.on_report(report.report);
+  if (registry_ && !is_leaving && now != open)
+    registry_->send(new event_node<singleton_start>(
+        {detail_ref::make<group_ref>(group_.cell_), now == failed}));
 }
 
 }  // namespace coppice::detail

@@ -9,6 +9,7 @@
 #include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
 #include <coppice/supervision/groups/placement_shell_private.hpp>
+#include <coppice/supervision/groups/singleton_progress_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -46,7 +47,8 @@ class keyed_group::router final : placement_shell::owner {
   void on_singleton_ended(bool is_for_good);
   void on_partition_closed(const std::string& key);
   void on_lease_news(std::uint64_t term);
-  void report_singleton_start(bool failed) const;
+  /// `report`: one of the singleton itself, or a `subtree_news`.
+  void follow_singleton_start(const control_node& report, bool is_leaving);
 
  private:
   /// A request, or a one-way message that uses `call` only for its key.
@@ -104,6 +106,7 @@ class keyed_group::router final : placement_shell::owner {
   const std::shared_ptr<pending_asks_by_key> pending_;
   placement_shell placed_;
   departures departures_{group_};
+  singleton_progress singleton_;
   std::uint32_t drained_ = 0;  ///< the number of other, drained nodes that run the group
   bool leaving_ = false, wrong_store_ = false;  ///< this node
   group_hold hold_ = group_hold::none;

@@ -467,10 +467,9 @@ void keyed_group::child_report(control_node& report) {
       router_->on_lease_news(static_cast<lease_news&>(report).term);
     return;
   }
-  const bool failed = report.report == report_kind::start_failed;
-  if (router_ && limits_.alone && e && !e->leaving &&
-      (failed || report.report == report_kind::started))
-    router_->report_singleton_start(failed);
+  if (router_ && limits_.alone && e && e->actor == report.from)
+    router_->follow_singleton_start(report, e->leaving);
+  if (report.type == &subtree_news::type_record) return;
   if (e && report.report != report_kind::started && e->actor == report.from) {
     // A singleton that has crashed keeps its place, and its messages wait in its mailbox.
     if (router_ && limits_.alone &&

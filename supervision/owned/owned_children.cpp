@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/feed.hpp>
+#include <coppice/supervision/owned/subtree_news_private.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -187,6 +188,10 @@ bool owned_children::end_children(bool kills) noexcept {
 
 bool owned_children::on_report(cell& child, report_kind kind, exit_reason why) noexcept {
   if (child.index() == no_child) return false;  // the agent, or a successor that has not started
+  if (!child.ends_with_incarnation() && place_of_supervisor(child))
+    subtree_news::tell_group_of(owner_, child,
+                                kind == report_kind::start_failed ? subtree_news::stage::failed
+                                                                  : subtree_news::stage::settled);
   const bool is_routine = kind == report_kind::started ||
                           (kind == report_kind::ended && child.ends_with_incarnation() &&
                            why.what() == exit_reason::kind::normal);

@@ -3,6 +3,7 @@
 
 #include <coppice/supervision/children.hpp>
 #include <coppice/supervision/owned/owned_children_private.hpp>
+#include <coppice/supervision/owned/subtree_news_private.hpp>
 
 #include <memory>
 #include <string>
@@ -18,6 +19,8 @@ std::shared_ptr<supervision_scope> scope_for_subtree(const cell& parent) {
 }
 
 }  // namespace
+
+const node_type subtree_news::type_record{&discard, nullptr, node_kind::control};
 
 result<void> owned_subtree::spawn(cell& parent, std::string_view id,
                                   const children::builder& build) {
@@ -49,6 +52,8 @@ result<void> owned_subtree::spawn(cell& parent, std::string_view id,
   }
   // The builder may have spawned other children of the parent.
   result<void> has_place = all.check_place(spec.id, true);
+  if (has_place && parent.state() == cell_state::starting)
+    subtree_news::tell_group_of(parent, **top, subtree_news::stage::awaited);
   if (has_place) all.start(*top, spec, true);
   else owned_children::end_addresses(**top, exit_reason::shutdown());
   return has_place;

@@ -2,6 +2,7 @@
 // A singleton that cannot start on one node is tried on the others.
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/single/single.hpp>
+#include <coppice/supervision/spawn_subtree.hpp>
 
 #include <stdexcept>
 
@@ -38,17 +39,34 @@ class driver : public Base {
   std::size_t node_;
 };
 
+class tree_driver : public actor<locate> {
+ public:
+  tree_driver(machines* all, std::size_t node) : node_(node) {
+    spawn_subtree(*this, "healthy", [](children&) {}).value();
+    spawn_subtree(*this, "device", [&](children& tree) {
+      tree.add<driver<actor<locate>>>("driver", all, node);
+    }).value();
+  }
+  location on(const locate&) { return {node_}; }
+
+ private:
+  std::size_t node_;
+};
+
 struct workshop {
-  workshop(bool with_state, std::size_t working)
+  using builder = std::function<ref<locate>(children&, machines*, std::size_t node)>;
+
+  workshop(std::size_t working, const builder& build)
       : all{working},
-        l{1,
-          {"alpha", "beta", "gamma"},
-          [this, with_state](testing::simulated_node& n, children& top) {
-            refs[n.index()] =
-                with_state
-                    ? top.single<driver<durable<location, locate>>>("driver", &all, n.index())
-                    : top.single<driver<actor<locate>>>("driver", &all, n.index());
+        l{1, {"alpha", "beta", "gamma"}, [this, build](testing::simulated_node& n, children& top) {
+            refs[n.index()] = build(top, &all, n.index());
           }} {}
+  workshop(bool with_state, std::size_t working)
+      : workshop{working, [with_state](children& top, machines* of, std::size_t node) {
+                   return with_state
+                              ? top.single<driver<durable<location, locate>>>("driver", of, node)
+                              : top.single<driver<actor<locate>>>("driver", of, node);
+                 }} {}
 
   void check_served() {
     for (std::size_t at = 0; at < 3; ++at) {
@@ -86,5 +104,19 @@ TEST_CASE("a singleton that started nowhere starts on whichever node is repaired
     w.all.working = repaired;
     w.l.run.advance(20s);
     w.check_served();
+  }
+}
+
+TEST_CASE("a singleton also moves on if a subtree that it spawns at its start cannot start") {
+  for (std::size_t working = 0; working < 3; ++working) {
+    CAPTURE(working);
+    workshop w{working, [](children& top, machines* all, std::size_t node) {
+                 return top.single<tree_driver>("driver", all, node);
+               }};
+    w.l.run.advance(20s);
+    w.check_served();
+    const int attempts = w.all.attempts;
+    w.l.run.advance(15s);
+    CHECK(w.all.attempts == attempts);
   }
 }
