@@ -24,7 +24,11 @@ class attachment {
   /// The first attachment is asked before a running actor stops. If it returns true, the actor goes
   /// on, and the attachment must repeat the stop later.
   virtual bool defers_stop(const exit_reason&) noexcept { return false; }
-  bool is_last() const noexcept { return !next_; }
+  /// Whether it does nothing for its actor outside the actor's handlers.
+  virtual bool is_passive() const noexcept { return false; }
+  bool are_later_ones_passive() const noexcept {
+    return !next_ || (next_->is_passive() && next_->are_later_ones_passive());
+  }
   /// Calls `on_exit` of this attachment and the following ones.
   void report_exit(const exit_reason& why) noexcept {
     for (attachment* x = this; x; x = x->next_.get()) x->on_exit(why);

@@ -28,14 +28,14 @@ constexpr auto store_time = 1h;
 /// Without a renewal, the singleton is killed 1/`last_part` of the lease duration before expiry.
 constexpr lease_time last_part = 10;
 
-/// Owned children and attachments other than the lease work without `held_lease::enter`, so a
+/// Owned children and most attachments work without `held_lease::enter`, so a
 /// singleton stays busy while it has any. Only its own thread can tell, between two handlers.
 void check_if_idle(cell& singleton, const lease_ptr& held) {
   if (held->use != held_lease::usage::busy || held->has_idle_check.exchange(true)) return;
   incarnation_ref{singleton}.post([&singleton, held] {
     held->has_idle_check = false;
     if (singleton.state() == cell_state::running && singleton.owned_count() == 0 &&
-        singleton.attachments() && singleton.attachments()->is_last())
+        singleton.attachments() && singleton.attachments()->are_later_ones_passive())
       held->mark_idle();
   });
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A single on three real nodes: killed, and stopped in the middle of its work.
+#include <coppice/runtime/cluster/registry.hpp>
 #include <coppice/runtime/single/single.hpp>
 #include <coppice/supervision/spawn_child.hpp>
 
@@ -102,7 +103,7 @@ struct works : site {
   }
 };
 
-enum class pending { nothing, coroutine, child, blocking_destructor };
+enum class pending { nothing, coroutine, child, blocking_destructor, entry };
 
 /// Reports an instance once its node has had many turns in which to find it idle.
 class reporter : public coppice::actor<tick> {
@@ -119,9 +120,18 @@ class reporter : public coppice::actor<tick> {
   int instances_ = 0;
 };
 
+struct on_duty {
+  static constexpr std::string_view name = "site.on_duty";
+  int shift = 0;
+  static constexpr auto key = &on_duty::shift;
+};
+
 class resting : public coppice::single_actor<tick> {
  public:
-  resting(pending what, coppice::ref<tick> to) : what_(what), reporter_(std::move(to)) {}
+  resting(pending what, coppice::ref<tick> to, const coppice::registry_ref<on_duty>& duties)
+      : what_(what), reporter_(std::move(to)) {
+    if (what == pending::entry) register_entry(*this, duties, {});
+  }
   ~resting() {
     // An owner that ended before the watchdog woke up would spare its node.
     if (what_ == pending::blocking_destructor || what_ == pending::child)
@@ -145,7 +155,9 @@ struct resting_site : site {
   explicit resting_site(pending what)
       : node{[this, what] {
           coppice::node here{options("alpha"), [what](coppice::children& all) {
-                               all.single<resting>("resting", what, all.add<reporter>("reporter"));
+                               const auto duties = all.add<coppice::registry<on_duty>>("duties");
+                               all.single<resting>("resting", what, all.add<reporter>("reporter"),
+                                                   duties);
                              }};
           if (!here.start()) return 1;
           std::this_thread::sleep_for(600s);
@@ -161,8 +173,8 @@ struct resting_site : site {
 TEST_CASE(
     "after a pause beyond its lease an idle singleton restarts, and any other ends its node") {
   resting_site idle{pending::nothing}, blocked{pending::blocking_destructor};
-  resting_site awaits{pending::coroutine}, owns{pending::child};
-  const auto all = {&idle, &blocked, &awaits, &owns};
+  resting_site awaits{pending::coroutine}, owns{pending::child}, listed{pending::entry};
+  const auto all = {&idle, &blocked, &awaits, &owns, &listed};
   for (resting_site* each : all) {
     REQUIRE(each->node.printed("instance 1"));
     each->node.signal(SIGSTOP);
@@ -174,7 +186,7 @@ TEST_CASE(
   CHECK(owns.node.printed("was not idle when its lease expired"));
   CHECK(blocked.node.exit_code() == 70);
   CHECK(blocked.node.printed("was not destroyed within 2 s"));
-  for (resting_site* each : {&idle, &awaits})
+  for (resting_site* each : {&idle, &awaits, &listed})
     CHECK_MESSAGE(each->node.printed("instance 2"), each->node.output());
 }
 

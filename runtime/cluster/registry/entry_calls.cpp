@@ -57,6 +57,8 @@ class own_entries final : public attachment {
     while (!entries_.empty()) remove(entries_.begin());
   }
 
+  bool is_passive() const noexcept override { return true; }
+
   result<void> add(entry_list& in, keyed_value added);
   void remove(entry_list& in, const std::string& key) {
     if (const auto found = entries_.find({&in, key}); found != entries_.end()) remove(found);
