@@ -184,6 +184,8 @@ std::string summary_json(const summary_parts& parts) {
   body["members"] = std::move(peers);
   body["draining"] = groups.at("draining");
   body["groups"] = groups.at("groups");
+  if (const json::value* const registries = groups.as_object().if_contains("registries"))
+    body["registries"] = *registries;
   body["durable_groups"] = text_array(parts.durable_groups);
   body["queues"] = text_array(parts.queues);
   add_metrics(parts.metrics, body);

@@ -186,6 +186,14 @@ struct group_report {
   /// How long it takes until a node that is silent is given up: the least and the most.
   std::chrono::milliseconds noticed_first{0}, noticed_last{0};
   std::vector<group_row> groups{};
+
+  /// This node's copy of a registry.
+  struct registry {
+    std::string path;
+    std::uint64_t entries = 0;  ///< of all nodes
+    std::uint64_t own_entries = 0;  ///< those that this node's actors have registered
+  };
+  std::vector<registry> registries{};
 };
 
 /// A queue, over all nodes that serve it.

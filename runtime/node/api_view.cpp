@@ -3,6 +3,7 @@
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/mailbox_reserve_private.hpp>
+#include <coppice/runtime/cluster/registry/entry_lists_private.hpp>
 #include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
@@ -424,6 +425,8 @@ http::group_report api_view::groups() {
     }
     all.groups.push_back(std::move(row));
   }
+  for (const detail::registry_view& v : detail::entry_lists::of(core).views())
+    all.registries.push_back({v.path, v.entries, v.own_entries});
   return all;
 }
 

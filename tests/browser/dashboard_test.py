@@ -280,6 +280,13 @@ def only_a_group_with_ranks_shows_them(page: Browser, _: Shop) -> None:
     page.see_none("[aria-label='/shop/prices'] td[data-label=Rank]")
 
 
+def a_registry_shows_its_size_on_each_node(page: Browser, _: Shop) -> None:
+    show(page, "Groups")
+    cells = "[aria-label='/shop/tills'] :is([data-label=Entries], [data-label='Registered here'])"
+    expected = ["1", "1", "1", "0", "1", "0"]
+    eventually(lambda: require(page.texts(cells) == expected, f"it shows {page.texts(cells)}"))
+
+
 def a_hidden_tab_requests_nothing(page: Browser, _: Shop) -> None:
     show(page, "Groups")
     page.see("[aria-label='/shop/prices'] tr", "beta", "running")
@@ -358,6 +365,7 @@ STEPS = [
     a_failing_message_is_found_and_retried,
     a_waterfall_spans_two_nodes,
     only_a_group_with_ranks_shows_them,
+    a_registry_shows_its_size_on_each_node,
     groups_are_filtered_and_those_with_problems_come_first,
     a_hidden_tab_requests_nothing,
     a_killed_node_appears,

@@ -12,6 +12,7 @@
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/label.hpp>
+#include <coppice/runtime/cluster/registry.hpp>
 #include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
@@ -65,6 +66,16 @@ struct crash {
 struct open_session {
   std::string label;
   using reply = coppice::ref<crash>;
+};
+
+struct open_till {
+  static constexpr std::string_view name = "shop.open_till";
+  int floor = 0;
+  static constexpr auto key = &open_till::floor;
+};
+class till : public coppice::actor<> {
+ public:
+  explicit till(const coppice::registry_ref<open_till>& all) { register_entry(*this, all, {}); }
 };
 
 class price_list : public coppice::actor<get_price> {
@@ -199,6 +210,8 @@ int main(int argc, char** argv) {
         {.id = "prices", .role = "data", .copies = 2, .in_hand = 1, .max_copies = 8});
     top.singleton<statistics>(
         {.id = "audit", .rank = service.cluster().has_role("admin") ? 0U : 1U});
+    const auto tills = top.add<coppice::registry<open_till>>("tills");
+    if (service.cluster().has_role("admin")) top.add<till>("till", tills);
     top.mode({.id = "basic", .when = {shop.prices}});
     auto sales = top.topic<item_added>("sales");
     top.subscribe("reports", sales, top.replicas<statistics>({.id = "statistics"}));

@@ -55,6 +55,19 @@ TEST_CASE("a group with ranks is shown with the rank of each host") {
       "/unranked    beta  0       0        0          0        -        -\n"));
 }
 
+TEST_CASE("each node's copy of a registry is shown below the groups") {
+  std::string answer = answer_of_beta("");
+  answer.insert(answer.rfind('}'),
+                R"(,"registries":[{"path":"/shop/people","entries":1200,"own_entries":7}])");
+  node_groups beta = read_groups(answer).value();
+  const std::string table =
+      "\nREGISTRY      NODE  ENTRIES  REGISTERED HERE\n"
+      "/shop/people  beta  1200     7\n";
+  CHECK(groups_table({beta}).ends_with(table));
+  beta.report.groups.clear();
+  CHECK(groups_table({beta}).ends_with("no groups\n" + table));
+}
+
 TEST_CASE("a cluster without groups says so, and an answer of something else is told") {
   CHECK(groups_table({}) == "no groups\n");
   CHECK(read_groups(answer_of_beta("")));

@@ -320,6 +320,13 @@ TEST_CASE_FIXTURE(fixture, "a node's rank is the end of its group's report") {
                        "\n"));
 }
 
+TEST_CASE_FIXTURE(fixture, "a node's registries follow its groups") {
+  node.all_groups.registries = {{"/app/people", 3, 1}};
+  CHECK(get("/api/groups")
+            .ends_with(R"(,"registries":[{"path":"/app/people","entries":3,"own_entries":1}]})"
+                       "\n"));
+}
+
 TEST_CASE_FIXTURE(fixture, "a queue on Kafka has a lag, which is null until it is known") {
   node.all_queues = {{.queue = "hooks", .on_kafka = true}};
   CHECK(get("/api/queues").ends_with("\"lag\":null}]}\n"));

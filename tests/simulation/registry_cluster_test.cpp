@@ -238,8 +238,9 @@ TEST_CASE("builds may append a field to an entry, and a build that differs other
   CHECK(find_entries(s.first, "t").at(1).value.percent == 2);
   CHECK(find_entries(s.second, "t").at(0).value.unit == "default");
   CHECK(find_entries(s.third, "t").empty());
-  CHECK(s.view(0).peers.at(0).problem.empty());
-  CHECK(s.view(0).peers.at(1).problem.find("disagree about") != std::string::npos);
+  CHECK(s.view(0).problems.size() == 1);
+  CHECK(s.view(0).problems.at(0).starts_with(
+      "node gamma lacks entries of the registry /app/levels: the two nodes disagree about"));
   CHECK(s.logged("a peer does not list all entries") == 2);
 }
 
@@ -256,11 +257,11 @@ TEST_CASE("a value that a peer cannot decode holds up no other, and is reported"
    }).value();
   s.run.advance(500ms);
   CHECK(s.size(0) == 999);
-  CHECK(s.view(1).peers.at(0).problem.find("cannot decode") != std::string::npos);
+  CHECK(s.view(1).problems.at(0).find("cannot decode") != std::string::npos);
   set("500", 3);
   s.run.advance(20ms);
   CHECK(s.size(0) == 1'000);
-  CHECK(s.view(1).peers.at(0).problem.empty());
+  CHECK(!s.view(1).problems.at(0).starts_with("node alpha"));
 }
 
 TEST_CASE("a change costs one request to each peer, and an idle registry one a second") {

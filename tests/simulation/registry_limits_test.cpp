@@ -139,7 +139,7 @@ TEST_CASE("a node without room for a peer's entries still removes them, and catc
   s.run.advance(3s);
   CHECK(bytes_on(s, 1) <= limit_bytes / 2);
   CHECK(s.size(2) == 2'001);
-  CHECK(s.view(0).peers.at(0).problem.find("memory limit") != std::string::npos);
+  CHECK(s.view(0).problems.at(0).find("memory limit") != std::string::npos);
   CHECK(s.logged("a peer does not list all entries") == 1);
   s.in(0, s.at[0].first, [&s](agent& a) { unregister_entry(a, s.at[0].people, "hall"); }).value();
   s.run.advance(20ms);
@@ -147,7 +147,7 @@ TEST_CASE("a node without room for a peer's entries still removes them, and catc
   limit_memory(s, 1, 0);
   s.run.advance(2s);
   CHECK(s.size(1) == 2'000);
-  CHECK(s.view(0).peers.at(0).problem.empty());
+  CHECK(s.view(0).problems.empty());
 }
 
 TEST_CASE("a stalled follower gives up its waiting changes for new entries, and crashes") {

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/ownership_private.hpp>
+#include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/cluster/detail/entry_calls.hpp>
 #include <coppice/runtime/cluster/local_cluster_private.hpp>
@@ -114,6 +115,7 @@ std::vector<std::shared_ptr<entry_list>> entry_lists::lists() const {
 }
 
 std::vector<registry_view> entry_lists::views() const {
+  using enum entry_sync::problem::kind;
   std::vector<registry_view> all;
   for (const auto& list : lists()) {
     const entry_list::access locked{*list};
@@ -121,8 +123,10 @@ std::vector<registry_view> entry_lists::views() const {
     registry_view view{list->path, locked.table.size(), sync.own().size()};
     for (std::size_t i = 0; i < sync.peers().size(); ++i) {
       const entry_sync::problem found = sync.problem_with(i);
-      const bool is_fault = found.what != entry_sync::problem::kind::denied;
-      view.peers.push_back({sync.peers()[i], sync.size_of(i), is_fault ? describe(found) : ""});
+      if (found.what == none || found.what == denied) continue;  // a rule may be meant to deny
+      const std::string text = "node " + sync.peers()[i] + " lacks entries of the registry " +
+                               list->path + ": " + describe(found);
+      view.problems.push_back(escaped(text, escape_style::line));
     }
     all.push_back(std::move(view));
   }

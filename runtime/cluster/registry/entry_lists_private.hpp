@@ -20,14 +20,9 @@ namespace coppice::detail {
 
 /// A registry as an operator sees it.
 struct registry_view {
-  struct peer {
-    std::string node;
-    std::size_t entries = 0;
-    std::string problem{};  ///< why it lacks entries of this node; empty: nothing is known
-  };
   std::string path;
   std::size_t entries = 0, own_entries = 0;
-  std::vector<peer> peers{};
+  std::vector<std::string> problems{};  ///< one for each peer that lacks entries of this node
 };
 
 /// The registries of one actor system by path, and the limits that they share. Thread-safe.

@@ -70,7 +70,6 @@ class entry_sync {
 
   const entry_table::records& own() const noexcept { return table_.of(0); }
   const std::vector<std::string>& peers() const noexcept { return setup_.peers; }
-  std::size_t size_of(std::size_t from) const noexcept { return table_.of(from + 1).size(); }
   /// Whether each peer has sent its entries once, or has been found unable to.
   bool has_met_peers() const noexcept;
   problem problem_with(std::size_t which) const;

@@ -81,7 +81,6 @@ class entry_table {
   /// In no particular order.
   std::vector<listed_ptr> find(const std::string& key) const;
   const records& of(std::size_t source) const noexcept { return sources_[source].values; }
-  const std::string& node(std::size_t source) const noexcept { return sources_[source].node; }
   std::size_t size() const noexcept { return size_; }
   std::size_t key_count() const noexcept { return keys_.size(); }
   /// The followers that keep removed values alive, oldest first.

@@ -21,7 +21,7 @@ void add_group_commands(command_parser& parser) {
   const auto o = std::make_shared<options>();
   CLI::App* const groups = parser.add(
       parser.root(), "groups",
-      "Shows where actor groups run, their nodes' ranks, and how requests are routed.",
+      "Shows where actor groups run, with ranks and routes, and the size of each registry.",
       [&parser, o] {
         return parser.with_present(
             [&](const cluster_config& c) { return show_groups(c, o->nodes, o->json, parser.to()); },

@@ -63,6 +63,24 @@ std::string failovers(const node_groups& n) {
   return text;
 }
 
+/// The rows below the heading are sorted by their first column.
+std::string sorted_table(std::vector<std::vector<std::string>> cells) {
+  std::stable_sort(cells.begin() + 1, cells.end(),
+                   [](const auto& a, const auto& b) { return a.front() < b.front(); });
+  std::string out;
+  for (const std::string& line : in_columns(cells)) out += line + '\n';
+  return out;
+}
+
+/// Empty if there is no registry.
+std::string registries_table(const std::vector<node_groups>& nodes) {
+  std::vector<std::vector<std::string>> cells{{"REGISTRY", "NODE", "ENTRIES", "REGISTERED HERE"}};
+  for (const node_groups& n : nodes)
+    for (const http::group_report::registry& r : n.report.registries)
+      cells.push_back({r.path, n.name, std::to_string(r.entries), std::to_string(r.own_entries)});
+  return cells.size() == 1 ? "" : '\n' + sorted_table(std::move(cells));
+}
+
 }  // namespace
 
 result<node_groups> read_groups(std::string_view text) {
@@ -100,6 +118,11 @@ result<node_groups> read_groups(std::string_view text) {
       }
       n.report.groups.push_back(std::move(row));
     }
+    if (const auto* registries = body.as_object().if_contains("registries"))
+      for (const auto& r : registries->as_array())
+        n.report.registries.push_back({as_text(r.at("path")),
+                                       r.at("entries").to_number<std::uint64_t>(),
+                                       r.at("own_entries").to_number<std::uint64_t>()});
     return n;
   } catch (const std::exception& e) {
     return error{errc::failed, std::string{"the response is not from a Coppice node: "} + e.what()};
@@ -130,15 +153,13 @@ std::string groups_table(const std::vector<node_groups>& nodes) {
     below += failovers(n);
   }
   if (cells.size() == 1)
-    return below + (asked == nodes.end() && !nodes.empty() ? "" : "no groups\n");
-  std::stable_sort(cells.begin() + 1, cells.end(),
-                   [](const auto& a, const auto& b) { return a.front() < b.front(); });
-  std::string out;
-  for (const std::string& line : in_columns(cells)) out += line + '\n';
+    return below + (asked == nodes.end() && !nodes.empty() ? "" : "no groups\n") +
+           registries_table(nodes);
+  std::string out = sorted_table(std::move(cells));
   out += "A node whose process ends is noticed at once, a silent one after " +
          duration_text(asked->report.noticed_first) + " to " +
          duration_text(asked->report.noticed_last) + ".\n";
-  return out + below;
+  return out + below + registries_table(nodes);
 }
 
 int show_groups(const cluster_config& config, const std::vector<std::string>& names, bool as_json,

@@ -100,6 +100,7 @@ const viewFor = {
   tcp_errors: 'timeline',
   start_failing: 'timeline',
   no_host: 'groups',
+  registry: 'groups',
 };
 
 /** What needs an operator's attention, as `{tone, text, view}`. */

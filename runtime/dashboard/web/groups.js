@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Each group, with its replicas and requests on every node.
+// Each group, with its replicas and requests on every node, and the size of each registry.
 
 import {collect, hostsOf} from './cluster.js';
 import {h} from './dom.js';
@@ -94,6 +94,27 @@ function group(cluster, path, rows) {
   );
 }
 
+function registry(path, rows) {
+  const entries = count(sum(rows.map(row => row.own_entries)));
+  return h(
+    'div.group',
+    {key: path},
+    card(
+      path,
+      muted(`registry · ${entries} registered`),
+      table(
+        [
+          ['Node', row => h('a.name', {href: href('tree', {node: row.node, q: path})}, row.node)],
+          ['Entries', row => number(row.entries), 'number'],
+          ['Registered here', row => number(row.own_entries), 'number'],
+        ],
+        rows,
+        row => row.node,
+      ),
+    ),
+  );
+}
+
 export function groups({cluster, params: {q = ''}}) {
   const byPath = collect(
     cluster,
@@ -103,12 +124,19 @@ export function groups({cluster, params: {q = ''}}) {
   const found = [...byPath]
     .filter(([path]) => path.includes(q))
     .sort((a, b) => rank(cluster, a) - rank(cluster, b) || a[0].localeCompare(b[0]));
+  const registries = collect(
+    cluster,
+    summary => summary.registries ?? [],
+    row => row.path,
+  );
+  const foundRegistries = [...registries].filter(([path]) => path.includes(q));
+  const hasAny = byPath.size + registries.size > 0;
   return [
     missingNodes(cluster.nodes.filter(node => !node.summary).map(node => node.name)),
-    byPath.size > 0 &&
+    hasAny &&
       form(setParams, field('Path contains', textInput({name: 'q', value: q})), submit('Filter')),
-    byPath.size > 0 && found.length === 0 && muted('No group matches.'),
-    byPath.size === 0 &&
+    hasAny && found.length + foundRegistries.length === 0 && muted('No group matches.'),
+    !hasAny &&
       card(
         'Groups',
         null,
@@ -118,5 +146,6 @@ export function groups({cluster, params: {q = ''}}) {
         ),
       ),
     found.map(([path, rows]) => group(cluster, path, rows)),
+    foundRegistries.map(([path, rows]) => registry(path, rows)),
   ];
 }

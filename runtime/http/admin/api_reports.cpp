@@ -36,11 +36,17 @@ response report_groups(node_view& node) {
     if (g.has_given_up) row["start_failed"] = true;
     all.push_back(std::move(row));
   }
-  return as_json({{"node", node.status().name},
-                  {"draining", report.draining},
-                  {"left", report.left},
-                  {"noticed_ms", {report.noticed_first.count(), report.noticed_last.count()}},
-                  {"groups", std::move(all)}});
+  json::object body{{"node", node.status().name},
+                    {"draining", report.draining},
+                    {"left", report.left},
+                    {"noticed_ms", {report.noticed_first.count(), report.noticed_last.count()}},
+                    {"groups", std::move(all)}};
+  json::array registries;
+  for (const group_report::registry& r : report.registries)
+    registries.push_back(json::object{
+        {"path", to_utf8(r.path)}, {"entries", r.entries}, {"own_entries", r.own_entries}});
+  if (!registries.empty()) body["registries"] = std::move(registries);
+  return as_json(body);
 }
 
 response report_queues(node_view& node) {

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
+#include <coppice/runtime/cluster/registry/entry_lists_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
@@ -76,6 +77,11 @@ void api_view::add_problems(http::node_status& to) const {
         return each.bytes > of_.options.config->store.quota_bytes / 5 * 4;
       }))
     warn("store_quota", "the store uses over 80 % of its quota; raise `quota_bytes` in [store]");
+  for (const detail::registry_view& v : detail::entry_lists::of(detail::core_of(*of_.home)).views())
+    for (const std::string& text : v.problems) {
+      to.warnings.push_back(text);
+      to.problems.push_back({"registry", v.path, text});
+    }
   for (std::string& text : of_.audit.findings().sentences())
     to.problems.push_back({"unserved", {}, std::move(text)});
   for (const detail::missing_host& one : of_.hosts.findings()) {
