@@ -936,4 +936,21 @@ void mistakes(actor<>& self, reply_set<done>& replies) {
   replies.ask(ref<reserve>{}, reserve{}, {});
 }
 
+#elif CASE == 105
+// expect: an actor that follows entries must list
+struct present {
+  static constexpr std::string_view name = "present";
+  int room;
+  static constexpr auto key = &present::room;
+};
+void mistake(actor<>& self, const registry_ref<present>& all) { follow_entries(self, all, 1); }
+
+#elif CASE == 106
+// expect: a registry lists its values by key
+// expect also: a registry's values go to other nodes
+struct present {
+  int room;
+};
+void mistakes(children& c) { c.add<registry<present>>("people"); }
+
 #endif

@@ -21,6 +21,7 @@
 #include <coppice/actors/reply_set.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/runtime/cluster/channel.hpp>
+#include <coppice/runtime/cluster/registry.hpp>
 #include <coppice/runtime/http/json.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/process/isolated.hpp>

@@ -305,3 +305,24 @@ TEST_CASE("a full list over a slow link causes no suspicion and no bypass") {
   for (std::size_t n = 0; n < 2; ++n) CHECK(s.run[n].cluster().members().at(1 - n).bypasses == 0);
   responders = {};
 }
+
+TEST_CASE("an update and its reply keep their bytes") {
+  const auto hex_of = [](const auto& message) {
+    std::vector<std::byte> bytes;
+    detail::writer to{bytes};
+    detail::encode(to, message);
+    std::string text;
+    for (const std::byte each : bytes)
+      for (const int shift : {4, 0})
+        text += "0123456789abcdef"[std::to_integer<int>(each) >> shift & 15];
+    return text;
+  };
+  using update = detail::entry_update<online>;
+  CHECK(update::name == "chat.online entries");
+  CHECK(hex_of(update{{"a", 1, 2, 3, true, false, {4}}, {{5, 6, {"r", "u"}}}}) ==
+        "9297a161010203c3c29104"
+        "9193050692a172a175");
+  using enum detail::update_outcome;
+  CHECK(hex_of(std::vector<detail::update_reply>{{applied}, {later}, {send_all}, {full}}) ==
+        "949100910191029103");
+}

@@ -361,10 +361,11 @@ TEST_CASE("the entry of an actor in a singleton's subtree follows the singleton"
 TEST_CASE("a system without a node has its own entries, and any thread can read them") {
   testing::executor run;
   people_ref people;
-  const supervised_tree tree{run.system(), "app", [&people](children& top) {
-                               people = top.add<registry<online>>("people");
-                               top.add<session>("ada", people, "hall", "ada");
-                             }};
+  const auto build = [&people](children& top) {
+    people = top.add<coppice::registry<online>>("people");
+    top.add<session>("ada", people, "hall", "ada");
+  };
+  const supervised_tree tree{run.system(), "app", build};
   run.run_until_idle();
   CHECK(run.unready().empty());
   names found;

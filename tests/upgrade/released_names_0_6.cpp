@@ -141,8 +141,13 @@ struct stop_child {};
 struct spawn_subtree {};
 struct actor_key {};
 struct cluster_of {};
+struct registry {};
+struct registry_ref {};
+struct registry_entry {};
+struct find_entries {};
 
 /// Each name would be ambiguous if the library declared it too.
-using own_names = std::tuple<reply_set, delegate, time_left, postpone, reentrant_actor, responder,
-                             spawn_child, spawn_child_options, find_child, children_of, stop_child,
-                             spawn_subtree, actor_key, cluster_of>;
+using own_names =
+    std::tuple<reply_set, delegate, time_left, postpone, reentrant_actor, responder, spawn_child,
+               spawn_child_options, find_child, children_of, stop_child, spawn_subtree, actor_key,
+               cluster_of, registry, registry_ref, registry_entry, find_entries>;

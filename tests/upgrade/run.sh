@@ -1,8 +1,8 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # Tests upgrades and rollbacks between real builds of the releases and the current tree. upgrade.py,
-# channel.py, outbox.py, placement.py, rows.py, workflow.py and ../traffic/delivery.py describe the
-# scenarios.
+# channel.py, outbox.py, placement.py, registry.py, rows.py, workflow.py and ../traffic/delivery.py
+# describe the scenarios.
 #
 # Usage: run.sh BUILD_DIRECTORY [--release NUMBER] [SCENARIO | --build-only]
 #   BUILD_DIRECTORY  a release build of the current tree; its libraries are brought up to date
@@ -106,13 +106,14 @@ case $scenario in
   rows-0.3) plan rows.py rows rows_service.cpp 0.3 0.3 ;;
   rows-*) plan rows.py rows rows_service.cpp 0.4 ;;
 esac
-if [[ ! $scenario =~ ^(activities|shards|rows|outbox|channel|placement|traffic)- ]]; then
+if [[ ! $scenario =~ ^(activities|shards|rows|outbox|channel|placement|registry|traffic)- ]]; then
   programs["compile service-appended current service.cpp -DAPPENDED_FIELD"]=1
   plan upgrade.py service service.cpp 0.2
 fi
 if [[ $scenario =~ ^($|outbox-) ]]; then plan outbox.py outbox outbox_service.cpp 0.3; fi
 if [[ $scenario =~ ^($|channel-) ]]; then plan channel.py channel channel_service.cpp 0.6; fi
 if [[ $scenario =~ ^($|placement-) ]]; then plan placement.py placement placement_service.cpp 0.7; fi
+if [[ $scenario =~ ^($|registry-) ]]; then plan registry.py registry registry_service.cpp 0.7 0.7; fi
 if [[ $scenario =~ ^($|traffic-) ]]; then
   plan ../traffic/delivery.py traffic ../traffic/service.cpp 0.6
 fi
