@@ -39,10 +39,10 @@ void read_json_page(cell& asker, const ref<>& reader, const page_request& x, std
 
 template <class Request, class Event>
 route_feed feed_of(const journal_address<Request, Event>& reader) {
-  using entry_type = decltype(typename Request::reply{}.entries.front().value);
+  using journal_value = decltype(typename Request::reply{}.entries.front().value);
   return {.source = reader,
           .key = key_of_reader(reader),
-          .type = &json_type_of<entry_type, false>,
+          .type = &json_type_of<journal_value, false>,
           .hints = reader.feed,
           .read = &read_json_page<Request>};
 }
