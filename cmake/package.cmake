@@ -85,7 +85,9 @@ file(GLOB linked_files RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS
      ${PROJECT_SOURCE_DIR}/examples/README.md ${PROJECT_SOURCE_DIR}/examples/*/README.md
      ${PROJECT_SOURCE_DIR}/examples/*/CMakeLists.txt ${PROJECT_SOURCE_DIR}/examples/*/cluster.toml
      ${PROJECT_SOURCE_DIR}/examples/*/*.[ch]pp ${PROJECT_SOURCE_DIR}/examples/*/*.h
-     ${PROJECT_SOURCE_DIR}/examples/*/*.py)
+     ${PROJECT_SOURCE_DIR}/examples/*/*.py ${PROJECT_SOURCE_DIR}/examples/*/*.html
+     ${PROJECT_SOURCE_DIR}/examples/*/*.css ${PROJECT_SOURCE_DIR}/examples/*/*.js
+     ${PROJECT_SOURCE_DIR}/examples/*/*.png)
 foreach(file IN LISTS linked_files ITEMS bench/README.md bench/aged/README.md
              bench/savina/README.md)
   cmake_path(GET file PARENT_PATH folder)

@@ -40,6 +40,10 @@ endif()
 add_subdirectory(gateway)
 coppice_instrument(gateway)
 
+# chat: a registry, a channel and a singleton with a subtree, behind a web page.
+add_subdirectory(chat)
+coppice_instrument(chat)
+
 # pubsub: a part of the Redis protocol, with a framing function.
 add_subdirectory(pubsub)
 coppice_instrument(pubsub)
@@ -159,7 +163,7 @@ endif()
 
 coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime ALSO_GCC)
 foreach(program auction auction_test bank booking booking_test catalog crashing_service decoder
-                devices devices_test filling_service first gateway pubsub
+                devices devices_test filling_service first gateway chat pubsub
                 fleet fleet_1 fleet_test hits hooks hooks_world https_service lockers orders sensor
                 settings_service shop starter stock supervision tickets workers_service)
   if(TARGET ${program})
