@@ -19,12 +19,14 @@ set_tests_properties(browser.dashboard PROPERTIES
                      SKIP_RETURN_CODE 77 RUN_SERIAL ON ENVIRONMENT "${sanitizer_options}")
 
 if(COPPICE_EXAMPLES)
-  add_dependencies(browser_service fleet https_service)
-  add_test(NAME browser.fleet
-           COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/fleet_test.py ${PROJECT_BINARY_DIR})
-  set_tests_properties(browser.fleet PROPERTIES
-                       TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
-                       SKIP_RETURN_CODE 77 ENVIRONMENT "${sanitizer_options}")
+  add_dependencies(browser_service chat fleet https_service)
+  foreach(example chat fleet)
+    add_test(NAME browser.${example}
+             COMMAND ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/${example}_test.py ${PROJECT_BINARY_DIR})
+    set_tests_properties(browser.${example} PROPERTIES
+                         TIMEOUT 600 LABELS "servers;browser" FIXTURES_REQUIRED browser_service
+                         SKIP_RETURN_CODE 77 ENVIRONMENT "${sanitizer_options}")
+  endforeach()
 endif()
 
 add_executable(origins_service EXCLUDE_FROM_ALL origins_service.cpp)
