@@ -193,16 +193,29 @@ TEST_CASE("a preferred node in a crash loop soon takes nothing, and takes all on
     }
 }
 
-TEST_CASE("a node on probation delays no key when it hangs, and serves if it is the last host") {
+TEST_CASE("graceful restarts do not prolong the probation") {
+  cluster_of_groups c{three_tiers()};
+  c.start();
+  for (int i = 0; i < 3; ++i) {
+    c.run.shut_down(1);
+    c.run.advance(1s);
+    c.run.start(1);
+    c.run.advance(700ms);
+    CHECK(hosts_of(c, plain_singleton) == nodes{2});
+    c.run.advance(800ms);
+    CHECK(hosts(c) == nodes{1});
+  }
+}
+
+TEST_CASE("a node on probation delays no key when it joins, and serves if it is the last host") {
   options settings = three_tiers();
   settings.optional = {1, 3};
   cluster_of_groups c{settings};
   c.start();
   c.unready = {1};
+  c.run.stall(0, 3s);  // so that the nodes cannot agree on the new member
   c.run.start(1);
-  c.run.advance(5s);
-  c.run.stall(1, 3s);
-  c.drain(0);  // a new view, on which the nodes cannot agree
+  c.run.advance(300ms);
   for (int key = 0; key < 12; ++key)
     CHECK(c.ask(2, plain_keys, {std::to_string(key)}, 50ms).value().node == 2);
   c.run.advance(4s);
