@@ -71,7 +71,9 @@ bool keyed_group::departures::has_finished_mailbox(const entry& e, departure& d)
   if (!actor.is_durable()) return !is_running || d.drain.is_finished(actor);
   if (group_.limits_.alone && is_running && actor.depth() > 0) return false;
   // The next owner may already write the record, so a commit can take several incarnations.
-  return is_finished(actor, d, [&actor](accepted_work& work) {
+  return is_finished(actor, d, [&actor, is_singleton = group_.limits_.alone](accepted_work& work) {
+    // A conflict ends a running handler, and only a further incarnation would repeat its message.
+    if (is_singleton && actor.state() == cell_state::running && actor.has_turns()) return;
     if (!actor.has_unfinished_events()) work.now = accepted_work::stage::finished;
   });
 }

@@ -244,6 +244,26 @@ TEST_CASE("only durable keys leave a preferred node that is unready or pauses") 
   CHECK(c.ask(0, plain_singleton, {"x"}).value().instance == leader.instance);
 }
 
+TEST_CASE(
+    "a durable singleton's substitute keeps a one-way message whose handler meets a conflict") {
+  constexpr int sender = 7;
+  for (int takes_ms = 200; takes_ms < 210; takes_ms += 3) {
+    CAPTURE(takes_ms);
+    options settings = three_tiers();
+    settings.store.max_latency = 20ms;
+    cluster_of_groups c{settings};
+    c.start();
+    c.run.stall(1, 2s);
+    c.send(0, durable_singleton, {"x"});  // node 1 commits this when it goes on
+    c.run.advance(1900ms);
+    c.begin(0, durable_singleton, {.id = "x", .takes_ms = takes_ms});
+    c.run.advance(10ms);
+    c.send(0, durable_singleton, {"x", sender, 1, 500});
+    c.run.advance(5s);
+    CHECK(c.handled(sender) == std::vector{1});
+  }
+}
+
 TEST_CASE("a singleton stays away from a preferred node that keeps being cut off") {
   cluster_of_groups c{three_tiers()};
   c.start();
