@@ -61,11 +61,11 @@ class Clients:
             require(len(processes) == 1, f"{path} is served by the processes {processes}")
 
 
-def replace(cluster: Cluster, clients: Clients, node: Node, service: Path) -> None:
+def replace(cluster: Cluster, clients: Clients, node: Node, service: Path, rank: int = 0) -> None:
     clients.avoid(node)
     node.process.stop()
     eventually(clients.check_instances)
-    cluster.start_node(node, service)
+    cluster.start_node(node, service, "--rank", str(rank))
     eventually(cluster.check_ready)
     clients.serving = cluster.nodes
     eventually(clients.check_instances)
@@ -92,6 +92,28 @@ def roll(old: tuple[Path, Path], current: tuple[Path, Path]) -> None:
         cluster.stop()
 
 
+def roll_with_ranks(old: tuple[Path, Path], current: tuple[Path, Path]) -> None:
+    """An old node has rank 0, and must follow the ranks of the new ones."""
+    with Cluster("") as cluster:
+        cluster.start(*old)
+        clients = Clients(cluster.nodes)
+        ranks = {node.name: 0 for node in cluster.nodes}
+
+        def check_ranks() -> None:
+            best = {pid_of(n) for n in cluster.nodes if ranks[n.name] == min(ranks.values())}
+            for node, path in itertools.product(cluster.nodes, (LEADER, *CARTS)):
+                require(visit(node, path)["process"] in best, f"{path} is on a worse rank: {ranks}")
+
+        eventually(clients.check_instances)
+        with load([functools.partial(clients.step, n) for n in range(len(clients.paths))], 0.005):
+            for service, new_ranks in ((current[1], (2, 1, 3)), (old[1], (0, 0, 0))):
+                for node, rank in zip(cluster.nodes, new_ranks):
+                    ranks[node.name] = rank
+                    replace(cluster, clients, node, service, rank)
+                    eventually(check_ranks)
+        cluster.stop()
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("work", type=Path, help="has the installations and the services")
@@ -100,7 +122,9 @@ def main() -> int:
     options = parser.parse_args()
     old, current = ((options.work / name / "bin/coppice", options.work / f"placement-{name}")
                     for name in (options.release, "current"))
-    return run_scenarios({"placement-rolling": lambda: roll(old, current)}, options.scenario)
+    return run_scenarios({"placement-rolling": lambda: roll(old, current),
+                          "placement-ranks": lambda: roll_with_ranks(old, current)},
+                         options.scenario)
 
 
 if __name__ == "__main__":

@@ -47,14 +47,25 @@ class leader : public coppice::singleton_actor<visit> {
   int count_ = 0;
 };
 
+/// Release 0.7 has no such option, so its nodes have rank 0.
+template <class Spec = coppice::group_spec>
+Spec ranked(const char* id, std::uint32_t rank) {
+  Spec spec{.id = id};
+  if constexpr (requires { spec.rank; }) spec.rank = rank;
+  return spec;
+}
+
 int main(int argc, char** argv) {
   coppice::program service{"placement", "The service of the placement upgrade test."};
   http::listener_options listener{.deadline = 90s};
   service.option("--door", listener.address, "the HTTP listener's address");
-  return service.run(argc, argv, [&listener](coppice::children& top) {
+  std::string rank_text = "0";
+  service.option("--rank", rank_text, "this node's rank in both groups");
+  return service.run(argc, argv, [&](coppice::children& top) {
+    const auto rank = static_cast<std::uint32_t>(std::stoul(rank_text));
     http::routes api;
-    api.post<visit>("/carts/{id}", top.keyed<cart>("carts"));
-    api.post<visit>("/leader/{id}", top.singleton<leader>("leader"));
+    api.post<visit>("/carts/{id}", top.keyed<cart>(ranked("carts", rank)));
+    api.post<visit>("/leader/{id}", top.singleton<leader>(ranked("leader", rank)));
     top.add<http::listener>({.id = "listener", .backoff = {}}, listener,
                             top.add<http::router>("api", api));
   });
