@@ -73,7 +73,8 @@ struct inquirer : actor<get_key, get_node> {
 struct inquirer_parent : actor<get_key> {
   task<result<text>> on(const get_key& x) {
     auto asked = ask(spawn_child<inquirer>(*this, {}).value(), x, 1s);
-    co_return co_await asked;
+    auto reply = co_await asked;
+    co_return reply;
   }
 };
 

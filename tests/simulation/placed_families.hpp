@@ -82,7 +82,8 @@ class job_foreman : public actor<job> {
       relay_ = hired.value();
     }
     auto asked = ask(relay_, x, 30s);
-    co_return co_await asked;
+    auto reply = co_await asked;
+    co_return reply;
   }
 
  private:

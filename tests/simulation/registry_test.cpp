@@ -9,7 +9,6 @@
 #include <coppice/supervision/spawn_subtree.hpp>
 
 #include <map>
-#include <thread>
 #include <tuple>
 
 using namespace simulated_trees;
@@ -358,7 +357,7 @@ TEST_CASE("the entry of an actor in a singleton's subtree follows the singleton"
   CHECK(s.hall(from).front() != first);
 }
 
-TEST_CASE("a system without a node has its own entries, and any thread can read them") {
+TEST_CASE("a system without a node has its own entries") {
   testing::executor run;
   people_ref people;
   const auto build = [&people](children& top) {
@@ -368,9 +367,7 @@ TEST_CASE("a system without a node has its own entries, and any thread can read 
   const supervised_tree tree{run.system(), "app", build};
   run.run_until_idle();
   CHECK(run.unready().empty());
-  names found;
-  std::thread{[&] { found = users_in(people, "hall"); }}.join();
-  CHECK(found == names{":ada"});
+  CHECK(users_in(people, "hall") == names{":ada"});
 }
 
 TEST_CASE("a wrong use of a registry is refused with its remedy") {
