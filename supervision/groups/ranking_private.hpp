@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -32,12 +33,7 @@ class ranking {
   bool is_level_with_best(const placement_member& m) const noexcept;
 
  private:
-  struct position {
-    bool is_on_probation = false;
-    std::uint64_t rank = 0;
-
-    std::strong_ordering operator<=>(const position&) const = default;
-  };
+  using position = std::pair<bool, std::uint64_t>;  ///< whether it is on probation, and its rank
 
   position position_of(const placement_member& m) const noexcept {
     return {is_on_probation(m), m.rank};
