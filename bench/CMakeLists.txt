@@ -24,7 +24,7 @@ target_link_libraries(bench_caf_rows PRIVATE CAF::core)
 
 # Our rows between nodes.
 add_executable(bench_coppice_remote_rows coppice_remote_rows.cpp coppice_trouble_rows.cpp
-                                         coppice_channel_rows.cpp
+                                         coppice_channel_rows.cpp coppice_registry_rows.cpp
                                          coppice_group_rows.cpp coppice_state_rows.cpp
                                          coppice_collection_rows.cpp coppice_socket_rows.cpp
                                          coppice_cluster_state_rows.cpp coppice_http_rows.cpp
@@ -71,6 +71,7 @@ add_dependencies(bench_kafka_rows kafka_mock)
 
 # The driver compiles them, where Erlang is installed.
 configure_file(peers/otp_echo.erl otp_echo.erl COPYONLY)
+configure_file(peers/otp_registry_rows.erl otp_registry_rows.erl COPYONLY)
 configure_file(peers/otp_rows.erl otp_rows.erl COPYONLY)
 configure_file(peers/otp_remote_rows.erl otp_remote_rows.erl COPYONLY)
 

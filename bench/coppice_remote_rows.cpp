@@ -12,6 +12,7 @@
 #include "coppice_overload_rows.hpp"
 #include "coppice_pool_rows.hpp"
 #include "coppice_process_rows.hpp"
+#include "coppice_registry_rows.hpp"
 #include "coppice_reminder_rows.hpp"
 #include "coppice_state_rows.hpp"
 #include "coppice_trouble_rows.hpp"
@@ -337,6 +338,13 @@ constexpr row<std::chrono::seconds> rows[] = {
     {"remote_one_way_4k_tls", &one_way_4k_tls},
     {"broadcast", &broadcast},
     {"broadcast_relayed", &broadcast_relayed},
+    {"registry_add", &registry_add},
+    {"registry_add_refs", &registry_add_refs},
+    {"registry_add_shared", &registry_add_shared},
+    {"registry_lookup", &registry_lookup},
+    {"registry_remove", &registry_remove},
+    {"registry_idle", &registry_idle},
+    {"registry_bytes", &registry_bytes},
     {"peers_16", &peers_16},
     {"group_rtt_p50", &group_rtt},
     {"guarded_rtt_p50", &guarded_rtt},

@@ -72,6 +72,11 @@ constexpr target targets[] = {
     {"remote_one_way_4k", {}, 5.0},
     {"remote_one_way_4k_tls", {}, 2.5},
     {"broadcast", {}, 3.0},
+    {"registry_add", {}, 2.0},
+    {"registry_add_refs", {}, 2.0},
+    {"registry_add_shared", {}, 2.0},
+    {"registry_lookup", {}, {}, 0.5},
+    {"registry_idle", {}, {}, 1.0},
     {"peers_16", {}, {}, 0.8},
     {"kill_to_unreachable", {}, {}, 1 / 4.0},
     {"group_rtt_p50", {}, {}, 0.9},
@@ -161,7 +166,20 @@ constexpr std::pair<std::string_view, double> own_limits[] = {
     {"isolated_restart_memory", 1},
     {"isolated_restart_zombies", 0},
     {"isolated_poison_failed", 0},
+    {"registry_remove", 1'000},
+    {"registry_remove_1m", 10'000},
+    {"registry_remove_growth", 15},
+    {"registry_return", 1'000},
+    {"registry_return_1m", 10'000},
+    {"registry_return_growth", 15},
     {"compile_actor_hpp", 1},
+};
+
+// Limits that every round must keep, because a median would hide a rare violation.
+constexpr std::pair<std::string_view, double> limits_of_each_round[] = {
+    {"registry_return_silence", 200},  {"registry_return_1m_silence", 200},
+    {"registry_return_suspicions", 0}, {"registry_return_1m_suspicions", 0},
+    {"registry_return_bypasses", 0},   {"registry_return_1m_bypasses", 0},
 };
 
 // Limits that all `overload_` rows share, by the end of the figure's name.
@@ -409,7 +427,8 @@ class bench {
           "(Debian: erlang-base)\n";
       return;
     }
-    for (const char* module : {"otp_rows.erl", "otp_remote_rows.erl", "otp_echo.erl"}) {
+    for (const char* module :
+         {"otp_rows.erl", "otp_remote_rows.erl", "otp_registry_rows.erl", "otp_echo.erl"}) {
       auto source = (folder_ / module).string();
       auto compiled = run({"erlc", "-o", scratch_.path().string(), source}, options_.timeout);
       if (!compiled.failure.empty())
@@ -604,6 +623,13 @@ void bench::print_guards() const {
   };
   for (const auto& row : row_figures_.worst_variants())
     if (auto limit = limit_of(row.name)) add(row, limit);
+  for (metric row : row_figures_.all())
+    for (const auto& [limited, limit] : limits_of_each_round) {
+      if (limited != row.name || row.samples[ours].empty()) continue;
+      row.samples[ours].assign(1, std::ranges::max(row.samples[ours]));
+      row.variant = "of all rounds";
+      add(row, limit);
+    }
   for (const auto& guard : guard_figures_.all()) add(guard, limit_of(guard.name));
   if (lines.size() == 1) return;
   std::cout << "\nGuards: our own figures and what they may be at most.\n\n";

@@ -5,7 +5,7 @@
 %% are told where to listen, so that no port mapper is needed.
 -module(otp_remote_rows).
 
--export([rows/0]).
+-export([rows/0, start_node/3, free_port/0]).
 -export([echo/0, count/1, round_trips/3, sent_per_second/3, nodedown/2]).
 -export([keep/0, open_desk/1, served_after/3]).
 -export([delivered_per_second/3, audience/2]).

@@ -6,7 +6,7 @@
 -module(otp_rows).
 -behaviour(supervisor).
 
--export([main/0, report/3]).
+-export([main/0, report/3, status_bytes/1]).
 -export([init/1, start_worker/1, start_worker/2, start_dynamic/0]).
 -export([handle_call/3, handle_cast/2]).
 
@@ -21,7 +21,7 @@ rows() ->
      {"stop", fun stop/0},
      {"restart_1000", fun restart_1000/0},
      {"isolated_ask", fun isolated_ask/0},
-     {"one_for_all", fun one_for_all/0} | otp_remote_rows:rows()].
+     {"one_for_all", fun one_for_all/0} | otp_remote_rows:rows() ++ otp_registry_rows:rows()].
 
 main() ->
     %% Crash reports would be measured instead of restarts.
