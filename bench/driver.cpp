@@ -195,6 +195,10 @@ constexpr std::string_view cost_ledger = "cost_ledger";
 constexpr std::string_view long_row = "drained_file";
 constexpr int long_row_timeouts = 5;
 
+// OTP runs these rows in one round only: they are slow there, and no target depends on its figures.
+constexpr std::string_view rows_with_one_otp_round[] = {"registry_lookup", "registry_remove",
+                                                        "registry_idle", "registry_bytes"};
+
 // Guards and the ledger are steadier than the rows, and there are many of them.
 constexpr int most_guard_rounds = 3;
 
@@ -453,6 +457,7 @@ class bench {
     if (!program_for(programs_[ours], row)) fail(ours, row, round, "no program knows this row");
     for (int i = 0; i < contenders; ++i) {
       auto who = static_cast<contender>(i);
+      if (who == otp && round > 1 && std::ranges::count(rows_with_one_otp_round, row) > 0) continue;
       if (const auto* knows = program_for(programs_[who], row); knows && !has_hung(who, row))
         measure(who, knows->command(row), row, round, row_figures_);
     }
