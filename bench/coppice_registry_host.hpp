@@ -72,8 +72,8 @@ struct assignment {
 template <class Value>
 class registrant : public actor<assignment, registry_changed<Value>> {
  public:
-  registrant(registry_ref<Value> list, std::atomic<std::size_t>* notices)
-      : list_(std::move(list)), notices_(*notices) {}
+  registrant(registry_ref<Value> list, std::atomic<std::size_t>* handled)
+      : list_(std::move(list)), handled_(*handled) {}
 
   void on(const assignment& work) {
     for (unsigned i = 0; i < work.of.keys_per_actor; ++i) {
@@ -82,12 +82,13 @@ class registrant : public actor<assignment, registry_changed<Value>> {
       if (work.follows) follow_entries(*this, list_, value.topic);
       else register_entry(*this, list_, std::move(value));
     }
+    ++handled_;
   }
-  void on(const registry_changed<Value>&) { ++notices_; }
+  void on(const registry_changed<Value>&) { ++handled_; }
 
  private:
   const registry_ref<Value> list_;
-  std::atomic<std::size_t>& notices_;
+  std::atomic<std::size_t>& handled_;
 };
 
 /// A `Host` for `controlled_node`, with a registry and idle actors that register on request.
@@ -99,7 +100,7 @@ class registry_host {
   void build(children& top) {
     list_ = top.add<registry<Value>>("list");
     for (std::size_t i = 0; i < actors_.size(); ++i)
-      actors_[i] = top.add<registrant<Value>>(std::to_string(i), list_, &notices_);
+      actors_[i] = top.add<registrant<Value>>(std::to_string(i), list_, &handled_);
   }
 
   /// Sends this node's actors their parts of `work`, and does not wait for them.
@@ -116,8 +117,9 @@ class registry_host {
     poll_until([&] { return lists_of(here).views().at(0).entries == entries; },
                here.cluster().self() + " does not list " + std::to_string(entries) + " entries");
   }
-  void await_notices(std::size_t count) const {
-    poll_until([&] { return notices_ == count; }, "the followers have not had one notice per key");
+  /// Waits until the actors have handled exactly so many assignments and notices in all.
+  void await_handled(std::size_t count) const {
+    poll_until([&] { return handled_ == count; }, "the actors have missed assignments or notices");
   }
 
   /// Throws unless each key of `work` has exactly its entries, with the right nodes and values.
@@ -153,7 +155,7 @@ class registry_host {
 
   registry_ref<Value> list_;
   std::vector<ref<assignment>> actors_;
-  std::atomic<std::size_t> notices_{0};
+  std::atomic<std::size_t> handled_{0};
 };
 
 }  // namespace coppice::bench::registry_rows

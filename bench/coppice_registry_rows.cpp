@@ -276,10 +276,20 @@ void report_growth(const std::string& name, memory_use before, memory_use after,
   report_reference(name, (after.counted - before.counted) / items, "bytes");
 }
 
+/// Gives each actor of alpha an empty assignment, so that the memory for those messages exists.
+template <class Host>
+void warm_up_actors(const three_nodes<Host>& nodes, unsigned actors) {
+  nodes[alpha].run([actors](Host& host, node& here) {
+    host.assign(here, {.actors = actors, .nodes = 1});
+    host.await_handled(actors);
+  });
+}
+
 /// `work` has only actors of alpha.
 template <class Value>
 void report_entry_bytes(const std::string& name, const workload& work) {
   three_nodes<registry_host<Value>> nodes{work.actors};
+  warm_up_actors(nodes, work.actors);
   nodes.add(warm_up);
   const auto before = memory_of(nodes);
   nodes.add(work);
@@ -291,10 +301,11 @@ void report_entry_bytes(const std::string& name, const workload& work) {
 
 void report_follower_bytes(const std::string& name, const workload& work) {
   const three_nodes<plain_host> nodes{work.actors};
+  warm_up_actors(nodes, work.actors);
   const auto before = memory_of(nodes);
   nodes[alpha].run([work](plain_host& host, node& here) {
     host.assign(here, work, true);
-    host.await_notices(work.entries());
+    host.await_handled(2 * work.actors + work.entries());
   });
   report_growth(name, before[alpha], memory_of(nodes)[alpha], work.entries());
 }
@@ -367,14 +378,15 @@ void registry_idle(std::chrono::seconds) {
 
 void registry_bytes(std::chrono::seconds) {
   const workload unique{.actors = 2'000, .keys_per_actor = 100, .nodes = 1};
+  const workload one_each{.actors = 30'000, .keys_per_actor = 1, .nodes = 1};
   workload shared = unique, long_keys = unique;
   shared.actors_per_key = 10;
   long_keys.key_bytes = 36;
   report_entry_bytes<plain_value>("registry_bytes", unique);
   report_entry_bytes<plain_value>("registry_bytes_shared", shared);
   report_entry_bytes<plain_value>("registry_bytes_long", long_keys);
-  report_entry_bytes<value_with_ref>("registry_bytes_refs",
-                                     {.actors = 30'000, .keys_per_actor = 1, .nodes = 1});
+  report_entry_bytes<plain_value>("registry_bytes_actors", one_each);
+  report_entry_bytes<value_with_ref>("registry_bytes_refs", one_each);
   report_follower_bytes("registry_bytes_follower", unique);
 }
 
