@@ -57,7 +57,7 @@ coppice_module(wire Boost::headers OpenSSL::SSL OpenSSL::Crypto)
 coppice_module(crash)
 target_compile_definitions(coppice_crash
                            PRIVATE COPPICE_BACKTRACE_HEADER="${COPPICE_BACKTRACE_HEADER}")
-coppice_module(cluster)
+coppice_module(cluster Boost::headers)
 coppice_module(http Boost::headers OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::core CURL::libcurl)
 target_compile_definitions(coppice_http PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
 coppice_module(tcp Boost::headers OpenSSL::SSL OpenSSL::Crypto)

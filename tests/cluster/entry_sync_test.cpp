@@ -92,10 +92,10 @@ void play_faults(two_copies& c, std::mt19937_64& random) {
     else if (!on_link.empty()) {
       const untyped_update& sent = any(4) == 0 ? on_link.at(any(on_link.size())) : on_link.back();
       const std::size_t fate = any(6);
-      if (fate == 0) c.lose(sent);
-      else if (const update_outcome outcome = c.deliver(sent, any(10) != 0); fate == 1)
-        c.lose(sent);
-      else c.writer.sync.on_reply(0, sent.head.number, outcome, c.now);
+      const bool arrives = fate > 0, is_answered = fate > 1;
+      const update_outcome outcome = arrives ? c.deliver(sent, any(10) != 0) : update_outcome{};
+      if (is_answered) c.writer.sync.on_reply(0, sent.head.number, outcome, c.now);
+      else c.lose(sent);
     }
   }
   for (const untyped_update& each : on_link) c.lose(each);

@@ -16,8 +16,8 @@ constexpr std::size_t agents_per_node = 12;
 
 /// What the live incarnation of one agent has registered and follows.
 struct agent_record {
-  std::map<std::string, std::string> users;  ///< by room
-  std::set<std::string> followed;
+  std::map<std::string, std::string> users{};  ///< by room
+  std::set<std::string> followed{};
   const mirror* seen = nullptr;
 };
 struct chaos_records {

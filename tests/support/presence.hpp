@@ -3,6 +3,7 @@
 
 #include <coppice/actors/postpone.hpp>
 #include <coppice/runtime/cluster/registry.hpp>
+#include <coppice/supervision/calls.hpp>
 
 #include <cstdint>
 #include <functional>

@@ -61,7 +61,7 @@ struct update_reply {
 
 /// An update without its added values. Fields may be appended.
 struct update_head {
-  std::string node;
+  std::string node{};
   std::uint64_t process = 0;  ///< the first half of the sender's incarnation
   std::uint64_t list = 0;  ///< rises whenever the sender begins to send all its entries
   std::uint64_t number = 0;  ///< rises with each update

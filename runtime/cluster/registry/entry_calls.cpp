@@ -21,8 +21,9 @@ constexpr std::size_t max_actor_entries = 10'000, max_followed_keys = 10'000;
 constexpr std::size_t max_node_entries = 1'000'000;
 /// What a ref's encoding has besides its path, at most.
 constexpr std::size_t encoded_ref_bytes = 20;
-/// The memory of an actor's note of an entry, and of a followed key.
-constexpr std::size_t owner_record_bytes = 128, follower_bytes = 400;
+/// The memory of an actor's note of an entry, of a followed key, and of its first use of either.
+/// The row `registry_bytes` of the benchmarks checks these estimates.
+constexpr std::size_t owner_record_bytes = 176, follower_bytes = 544, attachment_bytes = 700;
 
 /// Measures a value's encoding, and finds the actors that it refers to.
 class value_survey final : public ref_port {
@@ -52,7 +53,9 @@ class value_survey final : public ref_port {
 /// What one incarnation has registered and follows, in all registries.
 class own_entries final : public attachment {
  public:
+  explicit own_entries(const entry_memory& of) : memory_(*of.sum()) { memory_ += attachment_bytes; }
   ~own_entries() override {
+    memory_ -= attachment_bytes;
     while (!followed_.empty()) unfollow(followed_.begin());
     while (!entries_.empty()) remove(entries_.begin());
   }
@@ -97,11 +100,11 @@ class own_entries final : public attachment {
   }
   void unfollow(follower_map::iterator ended) {
     const auto removed = followed_.extract(ended);
-    entry_list& in = *removed.key().list;
-    in.unfollow(*removed.mapped());
-    *in.all.memory().sum() -= follower_bytes + removed.key().key.size();
+    removed.key().list->unfollow(*removed.mapped());
+    memory_ -= follower_bytes + removed.key().key.size();
   }
 
+  std::atomic<std::size_t>& memory_;
   entry_map entries_;
   follower_map followed_;
 };
@@ -141,7 +144,8 @@ result<void> own_entries::add(entry_list& in, keyed_value added) {
 
 result<void> own_entries::list_value(entry_list& in, keyed_value added,
                                      std::vector<const cell*> addresses, entry& own) {
-  const std::size_t overhead = entry_list::record_bytes + owner_record_bytes + 2 * added.key.size();
+  const std::size_t overhead = entry_list::record_bytes + owner_record_bytes +
+                               2 * added.key.size() + addresses.size() * entry_list::own_ref_bytes;
   const std::size_t bytes = added.value->bytes + overhead;
   if (!in.all.make_room(bytes, entry_memory::use::own_entries) && bytes > own.bytes)
     return no_memory_for_entries();
@@ -173,7 +177,7 @@ result<void> own_entries::follow(cell& actor, entry_list& in, const std::string&
   if (!in.all.make_room(bytes, entry_memory::use::peers_entries)) return no_memory_for_entries();
   const auto added = std::make_shared<entry_follower>(in.shared_from_this(), actor);
   followed_.emplace(place{&in, key}, added);
-  *in.all.memory().sum() += bytes;
+  memory_ += bytes;
   entry_list::access{in}.table.add_follower(*added, key);
   return {};
 }
@@ -187,7 +191,7 @@ own_entries& entries_of(cell& caller, const entry_list& in) {
   if (!in.is_of(caller.home()))
     throw refuse("the registry " + in.path +
                  " belongs to another node: use the ref that this node's builder has returned");
-  return attachment::of<own_entries>(caller);
+  return attachment::of<own_entries>(caller, in.all.memory());
 }
 
 void check_entry_call(const result<void>& outcome, const char* what, const cell& caller,

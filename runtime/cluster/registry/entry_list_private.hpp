@@ -44,7 +44,9 @@ struct entry_work_due {
 class entry_list : public std::enable_shared_from_this<entry_list> {
  public:
   /// What a listed value costs beyond itself and its key's text.
-  static constexpr std::size_t record_bytes = 240;
+  static constexpr std::size_t record_bytes = 320;
+  /// What a ref in it costs on its own node, and as a proxy on a peer.
+  static constexpr std::size_t own_ref_bytes = 380, proxy_bytes = 900;
 
   /// Holds the lock. Its end sends the notices and destroys the values that were removed.
   class access {

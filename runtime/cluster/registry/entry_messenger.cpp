@@ -201,8 +201,9 @@ entry_receiver::~entry_receiver() {
 
 update_reply entry_receiver::receive(const update_head& head,
                                      std::vector<keyed_value> added) const {
-  for (const keyed_value& each : added)
-    list_->count(*each.value, entry_list::record_bytes + each.key.size());
+  const std::size_t overhead =
+      entry_list::record_bytes + (list_->has_refs ? entry_list::proxy_bytes : 0);
+  for (const keyed_value& each : added) list_->count(*each.value, overhead + each.key.size());
   const bool has_room = added.empty() || list_->all.make_room(0, entry_memory::use::peers_entries);
   return {entry_list::access{*list_}.sync.receive(head, added, has_room)};
 }

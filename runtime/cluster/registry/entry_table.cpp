@@ -2,9 +2,62 @@
 #include <coppice/runtime/cluster/registry/entry_table_private.hpp>
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
+#include <string_view>
+
+#include <boost/unordered/unordered_flat_set.hpp>
 
 namespace coppice::detail {
+
+/// The keys, which never move. The slots have the hashes, so a change reads no other key. Among a
+/// million keys, each such read would be a cache miss.
+class entry_table::key_index {
+ public:
+  const keyed* find(std::string_view key) const {
+    const auto found = slots_.find(sought{key});
+    return found == slots_.end() ? nullptr : found->item.get();
+  }
+  keyed& find_or_add(std::string key) {
+    const sought wanted{key};
+    if (const auto found = slots_.find(wanted); found != slots_.end()) return *found->item;
+    return *slots_.insert({wanted.hash, std::make_unique<keyed>(std::move(key), key_state{})})
+                .first->item;
+  }
+  void erase(const keyed& removed) {
+    slots_.erase(slots_.find(sought{removed.first}));
+    if (slots_.bucket_count() > 1'024 && slots_.size() < slots_.bucket_count() / 16)
+      slots_.rehash(0);
+  }
+  std::size_t size() const noexcept { return slots_.size(); }
+
+ private:
+  struct sought {
+    std::string_view text;
+    std::size_t hash = std::hash<std::string_view>{}(text);
+    std::string_view key() const noexcept { return text; }
+  };
+  struct slot {
+    std::size_t hash;
+    std::unique_ptr<keyed> item;
+    std::string_view key() const noexcept { return item->first; }
+  };
+  struct by_key {
+    using is_transparent = void;
+    std::size_t operator()(const auto& x) const noexcept { return x.hash; }
+    bool operator()(const auto& a, const auto& b) const noexcept {
+      return a.hash == b.hash && a.key() == b.key();
+    }
+  };
+
+  boost::unordered_flat_set<slot, by_key, by_key> slots_;
+};
+
+entry_table::entry_table(std::atomic<std::size_t>& memory)
+    : memory_(memory), keys_(std::make_unique<key_index>()) {}
+entry_table::~entry_table() = default;
+
+std::size_t entry_table::key_count() const noexcept { return keys_->size(); }
 
 std::size_t entry_table::add_source(std::string node) {
   sources_.push_back({std::move(node)});
@@ -47,7 +100,7 @@ bool entry_table::sweep(std::size_t source, std::uint64_t stamp, std::uint64_t& 
 }
 
 void entry_table::link(record& added, std::string key) {
-  added.key_ = &*keys_.try_emplace(std::move(key)).first;
+  added.key_ = &keys_->find_or_add(std::move(key));
   key_state& state = added.key_->second;
   added.position_ = ++last_position_;
   added.newer_ = nullptr;
@@ -80,13 +133,13 @@ void entry_table::unlink(record& removed) {
 }
 
 void entry_table::erase_if_unused(keyed& key) {
-  if (!key.second.newest && key.second.followers.empty()) keys_.erase(keys_.find(key.first));
+  if (!key.second.newest && key.second.followers.empty()) keys_->erase(key);
 }
 
 std::vector<listed_ptr> entry_table::find(const std::string& key) const {
   std::vector<listed_ptr> all;
-  const auto found = keys_.find(key);
-  if (found == keys_.end()) return all;
+  const keyed* const found = keys_->find(key);
+  if (!found) return all;
   all.reserve(found->second.size);
   for (const record* each = found->second.newest; each; each = each->older_)
     all.push_back(each->value);
@@ -103,7 +156,7 @@ void entry_table::sort(std::vector<listed_ptr>& values) {
 // ---- followers ----------------------------------------------------------------------------------
 
 void entry_table::add_follower(follow& added, const std::string& key) {
-  added.key_ = &*keys_.try_emplace(key).first;
+  added.key_ = &keys_->find_or_add(key);
   std::vector<follow*>& all = added.key_->second.followers;
   added.index_ = all.size();
   added.number_ = ++last_follower_;

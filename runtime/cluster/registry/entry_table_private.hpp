@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <string>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -62,7 +62,10 @@ class entry_table {
   };
 
   /// `memory`: the sum in which the followers' lists count.
-  explicit entry_table(std::atomic<std::size_t>& memory) noexcept : memory_(memory) {}
+  explicit entry_table(std::atomic<std::size_t>& memory);
+  ~entry_table();
+  entry_table(const entry_table&) = delete;
+  entry_table& operator=(const entry_table&) = delete;
 
   std::size_t add_source(std::string node);
   /// Replaces the value with that handle. If that has the same id, only its stamp changes.
@@ -82,7 +85,7 @@ class entry_table {
   std::vector<listed_ptr> find(const std::string& key) const;
   const records& of(std::size_t source) const noexcept { return sources_[source].values; }
   std::size_t size() const noexcept { return size_; }
-  std::size_t key_count() const noexcept { return keys_.size(); }
+  std::size_t key_count() const noexcept;
   /// The followers that keep removed values alive, oldest first.
   const std::map<std::uint64_t, follow*>& holders() const noexcept { return holders_; }
 
@@ -95,6 +98,7 @@ class entry_table {
     std::vector<follow*> followers;
     std::size_t woken = 0;  ///< of those
   };
+  class key_index;
   struct source_state {
     std::string node;
     records values{};
@@ -108,7 +112,7 @@ class entry_table {
 
   std::atomic<std::size_t>& memory_;
   std::deque<source_state> sources_;
-  std::unordered_map<std::string, key_state> keys_;
+  const std::unique_ptr<key_index> keys_;
   std::map<std::uint64_t, follow*> holders_;
   effects effects_;
   std::size_t size_ = 0;
