@@ -341,6 +341,9 @@ class cell {
   running_message current_message() const noexcept;
   /// Destroys the waiting one-way messages with this record. They are not dead letters.
   void discard_messages(const node_type& record) noexcept;
+  /// Removes the waiting one-way messages that can go to another node. Returns their chain, oldest
+  /// first.
+  node* take_named_events() noexcept;
   /// See attachment_private.hpp.
   std::unique_ptr<attachment>& attachments();
   void request_stop(exit_reason why) noexcept;

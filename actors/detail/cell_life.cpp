@@ -329,6 +329,17 @@ void cell::discard_messages(const node_type& record) noexcept {
   remove_messages([&discard](node* x, const arrival_node*, std::uint32_t) { return discard(x); });
 }
 
+node* cell::take_named_events() noexcept {
+  node_queue taken;
+  remove_messages([&taken](node* x, const arrival_node*, std::uint32_t) {
+    const bool travels =
+        x->type->kind == node_kind::event && x->type->sent_on && x->type->event->wire;
+    if (travels) taken.append(x);
+    return travels;
+  });
+  return taken.first;
+}
+
 void cell::handle_later(node* x) noexcept {
   if (!lane_.empty()) append(lane_.take());
   append(x);

@@ -6,6 +6,7 @@
 #include <coppice/supervision/groups/key_router_private.hpp>
 
 #include <algorithm>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -13,6 +14,24 @@ namespace {
 
 /// For a handler that is still running when the actor's `shutdown` time has passed.
 constexpr tick last_handler_ms = 2'000;
+
+/// Messages on their way from an actor back to its group. They are dead letters if the group ends.
+struct returned_events {
+  explicit returned_events(cell& from) noexcept : actor(&from) {}
+  returned_events(const returned_events&) = delete;
+  returned_events& operator=(const returned_events&) = delete;
+  ~returned_events() {
+    while (node* const x = pop()) discard(x, dead_letter_reason::stopped, *actor);
+  }
+  node* pop() noexcept {
+    node* const x = first;
+    if (x) first = std::exchange(x->next, nullptr);
+    return x;
+  }
+
+  const cell_ptr actor;
+  node* first = nullptr;
+};
 
 }  // namespace
 
@@ -59,6 +78,24 @@ bool keyed_group::departures::is_finished(cell& actor, departure& d, F advance_w
   return false;
 }
 
+/// A singleton that cannot start cannot finish its mailbox either, so its successor gets the
+/// one-way messages.
+bool keyed_group::departures::has_passed_on_events(const entry& e, departure& d) const {
+  if (d.passed_on) return d.passed_on->expired();
+  auto events = std::make_shared<returned_events>(*e.actor);
+  d.passed_on = events;
+  incarnation_ref::post_to_address(*e.actor,
+                                   [events = std::move(events), key = *e.key, &group = group_,
+                                    to = incarnation_ref{*group_.cell_}]() noexcept {
+                                     events->first = events->actor->take_named_events();
+                                     to.post([events, key, &group] {
+                                       while (node* const x = events->pop())
+                                         group.router_->take_event(std::string{key}, x);
+                                     });
+                                   });
+  return false;
+}
+
 /// An always-on actor may never be idle. Its stop waits for the running handler, and returns the
 /// remaining requests to their senders.
 bool keyed_group::departures::has_finished_mailbox(const entry& e, departure& d) const {
@@ -66,6 +103,7 @@ bool keyed_group::departures::has_finished_mailbox(const entry& e, departure& d)
   if (d.stop_by == 0) d.stop_by = actor.now() + actor.shutdown_ms();
   if (workload_of(actor).has_delegated) return false;
   if (actor.now() >= d.stop_by) return true;
+  if (group_.router_->has_failed_to_start() && !has_passed_on_events(e, d)) return false;
   const bool is_running = actor.state() == cell_state::running;
   // One that waits for its lease must not get it any more.
   if (!actor.is_durable()) return !is_running || d.drain.is_finished(actor);

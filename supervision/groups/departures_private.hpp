@@ -8,6 +8,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -49,6 +50,7 @@ class keyed_group::departures {
     std::shared_ptr<const void> late_requests{};  ///< see `hold_until_answered`
     /// Accepted after `stop_by`. They delay the stop, but let no further requests in.
     std::shared_ptr<const void> last_requests{};
+    std::optional<std::weak_ptr<const void>> passed_on{};  ///< see `has_passed_on_events`
     bool is_stopped = false;
     bool has_followed_late_work = false;
     descendant_work descendants{};
@@ -57,6 +59,7 @@ class keyed_group::departures {
 
   template <class F>
   bool is_finished(cell& actor, departure& d, F advance_work) const;
+  bool has_passed_on_events(const entry& e, departure& d) const;
   bool has_finished_mailbox(const entry& e, departure& d) const;
   bool has_finished_work(const entry& e, departure& d) const;
   bool has_requests_to_finish(const entry& e, const departure& d) const;

@@ -4,6 +4,7 @@
 #include <coppice/supervision/groups/key_router_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/log.hpp>
 #include <coppice/supervision/groups/lease_news_private.hpp>
 
 #include <algorithm>
@@ -52,6 +53,7 @@ bool keyed_group::router::accepts(const std::string& key, const node& x) {
   // A partition that runs beside its owner would lose most conflicts, and then the message.
   if (!is_request && group_.limits_.always > 0 && !group_.limits_.alone)
     return rules().knows_hosts() && !rules().is_foreign(key, now());
+  if (spares_singleton()) return false;
   const call_mark* const mark = is_request ? static_cast<const request&>(x).mark() : nullptr;
   if (mark && mark->is_offer)
     return departures_.contains(key) ? departures_.accepts_late_request(key, x) : has_actor(key);
@@ -71,6 +73,15 @@ bool keyed_group::router::accepts(const std::string& key, const node& x) {
   if (departures_.contains(key))
     return is_request ? departures_.accepts_late_request(key, x) : has_actor(key);
   return has_actor(key) || !rules().is_foreign(key, now());
+}
+
+/// A singleton whose subtree cannot start would pass its messages on to actors that never run. They
+/// wait instead until the subtree has started, here or on another node.
+bool keyed_group::router::spares_singleton() const {
+  if (!singleton_.has_failed_subtree() || !rules().has_successor()) return false;
+  const auto found = group_.all_.find(singleton_key);
+  return found == group_.all_.end() || !group_.supervises(found->second) ||
+         !group_.is_parked(found->second.index);
 }
 
 bool keyed_group::router::has_actor(const std::string& key) const {
@@ -276,9 +287,13 @@ void keyed_group::router::follow_singleton_start(const control_node& report, boo
                                : nullptr;
   const auto now =
       news ? singleton_.on_subtree(news->subtree, news->now) : singleton_.on_report(report.report);
-  if (registry_ && !is_leaving && now != open)
-    registry_->send(new event_node<singleton_start>(
-        {detail_ref::make<group_ref>(group_.cell_), now == failed}));
+  if (!registry_ || is_leaving || now == open) return;
+  registry_->send(
+      new event_node<singleton_start>({detail_ref::make<group_ref>(group_.cell_), now == failed}));
+  if (now != started) return;
+  if (context_.nodes > 1 && listens(*group_.cell_, log_level::info))
+    log(*group_.cell_, log_level::info, "the singleton has started on this node", {});
+  serve();
 }
 
 }  // namespace coppice::detail

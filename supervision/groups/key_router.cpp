@@ -107,11 +107,17 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
   else take_event(std::move(key), x);
 }
 
+placement::destination keyed_group::router::route_of(const std::string& key) {
+  const placement::destination to = rules().route(key, now());
+  const bool is_local = to.what == route_kind::send && to.node == placement::here;
+  return is_local && spares_singleton() ? placement::destination{route_kind::moving} : to;
+}
+
 void keyed_group::router::take_event(std::string&& key, node* x) {
   // A durable actor's requests can wait for a whole partition, so one-way messages overtake them.
   const bool may_queue = durable_ ? held_events_ > 0 : !waiting_.empty();
   if ((!may_queue || !pending_->is_waiting(key)) && !offered_.contains(key))
-    if (const auto to = rules().route(key, now()); to.what == route_kind::send) {
+    if (const auto to = route_of(key); to.what == route_kind::send) {
       if (to.node == placement::here) return group_.serve(std::move(key), x);
       return forward_event(key, x, to.node);
     }
@@ -161,7 +167,7 @@ void keyed_group::router::take_request(std::string&& key, request* x) {
 bool keyed_group::router::send(routed_request& x) {
   const std::string& key = x.call->key();
   if (wrong_store_ || group_.cell_->state() == cell_state::stopping) return false;
-  const placement::destination to = rules().route(key, now());
+  const placement::destination to = route_of(key);
   if (to.what != route_kind::send) return false;
   if (to.node == placement::here) return hold_ == group_hold::none && forward(x, to.node);
   // Without a hand-over, the old actor may still have earlier messages of the same sender.
@@ -279,7 +285,7 @@ bool keyed_group::router::serve_request(waiting_message& x, blocker earlier) {
 }
 
 bool keyed_group::router::serve_event(waiting_message& x, bool is_blocked) {
-  const placement::destination to = rules().route(x.call->key(), now());
+  const placement::destination to = route_of(x.call->key());
   if (is_refusing() ||
       (to.what == route_kind::no_host && now() - x.since >= event_wait_for_host_ms))
     discard(x.event, dead_letter_reason::stopped, *group_.cell_);
@@ -345,6 +351,7 @@ std::string keyed_group::router::why_none(const std::string& key) {
   if (drained_ > 0) text += ", and drained: " + std::to_string(drained_);
   if (hold_ == group_hold::held_back) text += "; this node is held back";
   const route_kind route = rules().route(key, now()).what;
+  if (spares_singleton()) text += "; the singleton's subtree cannot start on this node";
   if (route == route_kind::meeting) text += "; this node is still waiting to hear from its peers";
   if (route == route_kind::moving) text += "; the actor is moving, and has not finished its work";
   if (route == route_kind::vacant && group_.limits_.alone && !durable_)

@@ -49,6 +49,9 @@ class keyed_group::router final : placement_shell::owner {
   void on_lease_news(std::uint64_t term);
   /// `report`: one of the singleton itself, or a `subtree_news`.
   void follow_singleton_start(const control_node& report, bool is_leaving);
+  bool has_failed_to_start() const noexcept { return singleton_.has_failed(); }
+  /// Routes a one-way message that has not come from another node, or that may not stay here.
+  void take_event(std::string&& key, node* x);
 
  private:
   /// A request, or a one-way message that uses `call` only for its key.
@@ -68,7 +71,8 @@ class keyed_group::router final : placement_shell::owner {
   tick now() const noexcept { return group_.cell_->now(); }
   bool is_refusing() const { return hold_ == group_hold::held_back && !rules().has_successor(); }
 
-  void take_event(std::string&& key, node* x);
+  /// Like `placement::route`, unless `spares_singleton`.
+  placement::destination route_of(const std::string& key);
   void take_request(std::string&& key, request* x);
   bool send(routed_request& x);
   bool forward(routed_request& x, std::uint32_t to, bool is_offer = false);
@@ -87,6 +91,7 @@ class keyed_group::router final : placement_shell::owner {
   void on_placement() override;
   void accept(std::string&& key, node* x);
   bool accepts(const std::string& key, const node& x);
+  bool spares_singleton() const;
   bool has_actor(const std::string& key) const;
   void note_forwarded(const std::string& key, node& x);
   void review();

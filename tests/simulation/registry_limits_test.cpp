@@ -162,16 +162,16 @@ TEST_CASE("a stalled follower gives up its waiting changes for new entries, and 
      }).value();
     s.in(0, who, [](agent& a) { a.postpone_notices(true); }).value();
   };
-  s.fill(0, 300, large).value();
+  s.fill(0, 250, large).value();
   follow_and_stall(small, 1);
-  follow_and_stall(stalled, 300);
+  follow_and_stall(stalled, 250);
   const mirror& healthy = s.follow(0, "0");
   s.crash(0, s.at[0].first);
   s.run.advance(1s);
-  CHECK(bytes_on(s, 0) > 300 * large.size());
-  CHECK(!s.fill(0, 300, large));
+  CHECK(bytes_on(s, 0) > 250 * large.size());
+  CHECK(!s.fill(0, 250, large));
   s.run.advance(2s);
-  CHECK(s.fill(0, 300, large));
+  CHECK(s.fill(0, 250, large));
   for (const ref<act>& who : {stalled, small})
     s.in(0, who, [](agent& a) { a.postpone_notices(false); }).value();
   s.run.advance(100ms);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A singleton that cannot start on one node is tried on the others.
+#include <coppice/actors/delegate.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/single/single.hpp>
 #include <coppice/supervision/spawn_subtree.hpp>
@@ -18,7 +19,7 @@ struct machines {
     if (node != working) throw std::runtime_error{"the device is missing"};
   }
   std::size_t working;
-  int attempts = 0;
+  int attempts = 0, nudges = 0;
 };
 struct location {
   std::size_t node = 0;
@@ -27,34 +28,41 @@ struct locate {
   static constexpr std::string_view name = "test.locate";
   using reply = location;
 };
+struct nudge {
+  static constexpr std::string_view name = "test.nudge";
+};
 template <class Base>
 class driver : public Base {
  public:
   driver(machines* all, std::size_t node) : all_(all), node_(node) {}
   void started() { all_->start_on(node_); }
   location on(const locate&) { return {node_}; }
+  void on(const nudge&) { ++all_->nudges; }
 
  private:
   machines* all_;
   std::size_t node_;
 };
 
-class tree_driver : public actor<locate> {
+class tree_driver : public actor<locate, nudge> {
  public:
-  tree_driver(machines* all, std::size_t node) : node_(node) {
+  tree_driver(machines* all, std::size_t node) {
     spawn_subtree(*this, "healthy", [](children&) {}).value();
-    spawn_subtree(*this, "device", [&](children& tree) {
-      tree.add<driver<actor<locate>>>("driver", all, node);
-    }).value();
+    device_ = spawn_subtree(*this, "device", [&](children& tree) {
+                return tree.add<driver<actor<locate, nudge>>>("driver", all, node);
+              }).value();
   }
-  location on(const locate&) { return {node_}; }
+  void on(const locate& l, reply_slot<location> slot) {
+    delegate(*this, device_, l, std::move(slot));
+  }
+  void on(const nudge& n) { send(device_, n); }
 
  private:
-  std::size_t node_;
+  ref<locate, nudge> device_;
 };
 
 struct workshop {
-  using builder = std::function<ref<locate>(children&, machines*, std::size_t node)>;
+  using builder = std::function<ref<locate, nudge>(children&, machines*, std::size_t node)>;
 
   workshop(std::size_t working, const builder& build)
       : all{working},
@@ -63,9 +71,9 @@ struct workshop {
           }} {}
   workshop(bool with_state, std::size_t working)
       : workshop{working, [with_state](children& top, machines* of, std::size_t node) {
-                   return with_state
-                              ? top.single<driver<durable<location, locate>>>("driver", of, node)
-                              : top.single<driver<actor<locate>>>("driver", of, node);
+                   return with_state ? top.single<driver<durable<location, locate, nudge>>>(
+                                           "driver", of, node)
+                                     : top.single<driver<actor<locate, nudge>>>("driver", of, node);
                  }} {}
 
   void check_served() {
@@ -77,7 +85,7 @@ struct workshop {
   }
 
   machines all;
-  ref<locate> refs[3];
+  ref<locate, nudge> refs[3];
   ledger l;
 };
 
@@ -119,4 +127,42 @@ TEST_CASE("a singleton also moves on if a subtree that it spawns at its start ca
     w.l.run.advance(15s);
     CHECK(w.all.attempts == attempts);
   }
+}
+
+TEST_CASE("a preferred node that cannot start a singleton loses none of its messages") {
+  const auto rank_of = [](std::size_t node) {
+    return group_spec{.id = "driver", .rank = static_cast<std::uint32_t>(node)};
+  };
+  workshop::builder build = [&](children& top, machines* all, std::size_t node) {
+    return top.single<driver<actor<locate, nudge>>>(rank_of(node), all, node);
+  };
+  SUBCASE("a plain one") {}
+  SUBCASE("a durable one") {
+    build = [&](children& top, machines* all, std::size_t node) {
+      return top.single<driver<durable<location, locate, nudge>>>(rank_of(node), all, node);
+    };
+  }
+  SUBCASE("one whose subtree fails at once") {
+    build = [&](children& top, machines* all, std::size_t node) {
+      return top.single<tree_driver>(rank_of(node), all, node);
+    };
+  }
+  workshop w{1, build};
+  w.l.run.advance(10s);
+  w.l.run.shut_down(0);
+  w.l.run.advance(10s);
+  w.l.run.start(0);
+  const int attempts = w.all.attempts;
+  std::vector<testing::executor::question<locate>> asked;
+  for (int i = 0; i < 100; ++i) {
+    w.l.run.run_on(2, [&](testing::simulated_node& n) {
+      asked.push_back(n.run().begin_ask(w.refs[2], locate{}, 1min));
+      n.run().send(w.refs[2], nudge{});
+    });
+    w.l.run.advance(100ms);
+  }
+  w.l.run.advance(10s);
+  CHECK(w.all.attempts > attempts + 2);
+  CHECK(w.all.nudges == 100);
+  for (auto& each : asked) CHECK(each.take().value().node == 1);
 }

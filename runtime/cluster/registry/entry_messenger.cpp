@@ -162,6 +162,7 @@ class entry_messenger final
         std::exchange(of.peers[peer].logged, found.what) != found.what)
       log(*this, log_level::warning, "a peer does not list all entries of this node",
           {{"registry", of.list->path},
+           {"entry", of.list->type.value.wire_name},
            {"peer", of.list->peer(peer)},
            {"reason", describe(found)}});
     advance(of);
