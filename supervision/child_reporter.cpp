@@ -7,6 +7,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/supervision/feed.hpp>
 #include <coppice/supervision/owned/owned_children_private.hpp>
+#include <coppice/supervision/owned/subtree_news_private.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -30,6 +31,13 @@ void record_outcome(const action& a, const cell& child, const child_spec& spec) 
     if (!is_own_crash(a.reason, child.path(), a.incarnation))
       account.record({failure_type::crash, child, name(a.reason.what()), a.reason.why()});
   }
+}
+
+/// A supervisor starts without a child that has a backoff, so its own report hides that failure.
+void tell_singleton_above(const cell& child, subtree_news::stage reached) {
+  if (!child.parent() || !place_of_supervisor(*child.parent())) return;
+  if (cell* const owner = nearest_owner(child))
+    subtree_news::tell_group_of(topmost_owner(*owner), child, reached);
 }
 
 }  // namespace
@@ -84,6 +92,12 @@ std::vector<child_failure> child_reporter::failures() const {
 void child_reporter::report(const action& a, const cell* child) const {
   const child_spec* const spec = child ? &rules.spec(a.child) : nullptr;
   if (child) record_outcome(a, *child, *spec);
+  if (child && spec->backoff != no_backoff) {
+    if (a.about == report_context::start_error)
+      tell_singleton_above(*child, subtree_news::stage::missing);
+    if (a.about == report_context::progress)
+      tell_singleton_above(*child, subtree_news::stage::settled);
+  }
   if (scope && scope->watch)
     scope->watch->on_report(
         supervisor_report{a.about, a.reason, parent, child, spec, a.incarnation});

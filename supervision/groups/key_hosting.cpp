@@ -285,12 +285,14 @@ void keyed_group::router::follow_singleton_start(const control_node& report, boo
   const auto* const news = report.type == &subtree_news::type_record
                                ? static_cast<const subtree_news*>(&report)
                                : nullptr;
-  const auto now =
-      news ? singleton_.on_subtree(news->subtree, news->now) : singleton_.on_report(report.report);
-  if (!registry_ || is_leaving || now == open) return;
-  registry_->send(
-      new event_node<singleton_start>({detail_ref::make<group_ref>(group_.cell_), now == failed}));
-  if (now != started) return;
+  const bool is_exhausted = !news && report.reason.what() == exit_reason::kind::exhausted;
+  const auto start =
+      news ? singleton_.on_subtree(news->number, news->now, rules().has_given_way(), now())
+           : singleton_.on_report(report.report, is_exhausted, now());
+  if (!registry_ || is_leaving || start == open) return;
+  registry_->send(new event_node<singleton_start>(
+      {detail_ref::make<group_ref>(group_.cell_), start == failed}));
+  if (start != started) return;
   if (context_.nodes > 1 && listens(*group_.cell_, log_level::info))
     log(*group_.cell_, log_level::info, "the singleton has started on this node", {});
   serve();

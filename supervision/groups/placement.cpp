@@ -138,7 +138,9 @@ void placement::pass_time(tick now) {
 
 bool placement::needs_time() const noexcept {
   const bool is_waiting = sealed_ < view_.members.size() && !acts_alone_;
-  const bool is_unserved = is_any_unserved_ && unserved_for_ < 2 * patience_ms;
+  const bool is_unserved = (is_any_unserved_ && unserved_for_ < 2 * patience_ms) ||
+                           (kind_ == placement_kind::plain_singleton && state().lacks_holder &&
+                            vacant_for_ < longest_vacancy_ms);
   const bool is_settling = self().is_host() && !state().is_established && age_ < settling_ms;
   return !knows_hosts_ || is_waiting || is_unserved || (is_agreed() && state().is_divided) ||
          is_settling || probation_.needs_time();

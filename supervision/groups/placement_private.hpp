@@ -46,6 +46,8 @@ class placement {
   static constexpr tick poll_ms = 100;
   /// How long a condition must last to be more than the delay of an announcement.
   static constexpr tick settling_ms = 1'000;
+  /// After a plain singleton has had no holder for this long, every host waits for its lease.
+  static constexpr tick longest_vacancy_ms = 7'000;
   static constexpr std::size_t max_kept_keys = 50'000;
 
   struct destination {
@@ -112,6 +114,8 @@ class placement {
   bool is_agreed() const noexcept { return agreeing_ == view_.members.size(); }
   /// Another node can take this one's keys.
   bool has_successor() const noexcept { return has_successor_; }
+  /// Whether this node has lost its rank, because it could not start the singleton.
+  bool has_given_way() const noexcept { return self().has_given_up(); }
   /// This node and all other hosts are drained. They then serve only each other's senders.
   bool is_last_resort() const noexcept {
     return self().has_role && self().is_drained && !has_successor_;

@@ -153,7 +153,10 @@ void placement::claim_if_due(tick now) {
     // Watching a hung holder's lease takes a whole period, and costs a live holder nothing.
     const bool stands_by = kind_ == placement_kind::plain_singleton && !own.lacks_holder &&
                            !is_expected_elsewhere && find_holder()->is_suspect;
-    if (!(is_chosen && (is_vacant || stands_by)) && !is_challenger()) return;
+    // Nodes that keep restarting may each wait for the lease, and never for long enough.
+    const bool is_overdue = kind_ == placement_kind::plain_singleton && own.lacks_holder &&
+                            vacant_for_ >= longest_vacancy_ms;
+    if (!(is_chosen && (is_vacant || stands_by)) && !is_challenger() && !is_overdue) return;
   } else if (!is_chosen) {
     return;
   }

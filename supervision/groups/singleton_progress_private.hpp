@@ -4,6 +4,7 @@
 #include <coppice/supervision/owned/subtree_news_private.hpp>
 
 #include <cstdint>
+#include <optional>
 #include <set>
 
 namespace coppice::detail {
@@ -13,19 +14,15 @@ namespace coppice::detail {
 class singleton_progress {
  public:
   enum class outcome : std::uint8_t { open, started, failed };
+  /// If its subtrees give up twice within this time, they cannot run here.
+  static constexpr tick relapse_ms = 10'000;
 
-  outcome on_report(report_kind kind) {
-    if (kind == report_kind::constructed) return outcome::open;
-    is_running_ = kind == report_kind::started;
-    if (!is_running_) awaited_.clear();
-    return kind == report_kind::start_failed ? fail(culprit::singleton) : check_start();
-  }
-  outcome on_subtree(std::uint64_t subtree, subtree_news::stage now) {
-    if (now == subtree_news::stage::awaited) awaited_.insert(subtree);
-    if (now == subtree_news::stage::settled && awaited_.erase(subtree) > 0) return check_start();
-    const bool is_failure = now == subtree_news::stage::failed && awaited_.contains(subtree);
-    return is_failure ? fail(culprit::subtree) : outcome::open;
-  }
+  /// `is_exhausted`: the reason of an end.
+  outcome on_report(report_kind kind, bool is_exhausted, tick now);
+  /// `has_given_way`: this node has done so before. It then accepts a tree that lacks actors with a
+  /// backoff, because their cause is probably the same on all nodes.
+  outcome on_subtree(std::uint64_t number, subtree_news::stage reached, bool has_given_way,
+                     tick now);
 
   /// Whether the last start that has ended was a failure.
   bool has_failed() const noexcept { return culprit_ != culprit::none; }
@@ -34,19 +31,14 @@ class singleton_progress {
  private:
   enum class culprit : std::uint8_t { none, singleton, subtree };
 
-  outcome fail(culprit cause) {
-    culprit_ = cause;
-    return outcome::failed;
-  }
-  outcome check_start() {
-    if (!is_running_ || !awaited_.empty()) return outcome::open;
-    culprit_ = culprit::none;
-    return outcome::started;
-  }
+  outcome fail(culprit cause) noexcept;
+  outcome check_start(tick now) noexcept;
 
-  bool is_running_ = false;
+  bool is_running_ = false, has_subtree_ = false;
   culprit culprit_ = culprit::none;
-  std::set<std::uint64_t> awaited_;
+  std::set<std::uint64_t> awaited_, missing_;
+  std::optional<tick> exhausted_at_;
+  tick distrusted_until_ = 0;  ///< after a relapse, a start proves nothing
 };
 
 }  // namespace coppice::detail

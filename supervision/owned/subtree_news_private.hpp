@@ -11,20 +11,25 @@ namespace coppice::detail {
 /// Tells a singleton's group about the start of a subtree that the singleton owns. See
 /// `singleton_progress`.
 struct subtree_news final : control_node {
-  enum class stage : std::uint8_t { awaited, failed, settled };
+  enum class stage : std::uint8_t {
+    awaited,  ///< a subtree's supervisor is about to start
+    failed,  ///< it could not
+    missing,  ///< an actor in it has a backoff, and could not start
+    settled,  ///< either has started, or is gone
+  };
 
-  subtree_news(cell& owner, std::uint64_t number, stage reached) noexcept
-      : control_node{control::report}, subtree(number), now(reached) {
+  subtree_news(cell& owner, std::uint64_t subject, stage reached) noexcept
+      : control_node{control::report}, number(subject), now(reached) {
     type = &type_record;
     from = cell_ptr{&owner};
     index = owner.index();
     incarnation = owner.incarnation();
   }
   /// Any thread. Does nothing unless the owner is a singleton.
-  static void tell_group_of(cell& owner, const cell& subtree, stage reached) {
+  static void tell_group_of(cell& owner, const cell& subject, stage reached) {
     cell* const group = owner.parent();
     if (!group || !group->type().routes_keys || group->type().keyed) return;
-    auto* const news = new subtree_news{owner, subtree.number(), reached};
+    auto* const news = new subtree_news{owner, subject.number(), reached};
     if (!group->push_system(news)) destroy(news);
   }
   static void* operator new(std::size_t n) { return allocate(n); }
@@ -32,7 +37,7 @@ struct subtree_news final : control_node {
   static void discard(node* x) noexcept { delete static_cast<subtree_news*>(x); }
   static const node_type type_record;
 
-  const std::uint64_t subtree;  ///< the number of its supervisor
+  const std::uint64_t number;  ///< of that supervisor or actor
   const stage now;
 };
 

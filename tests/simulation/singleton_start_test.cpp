@@ -8,6 +8,7 @@
 #include <stdexcept>
 
 #include "ledger.hpp"
+#include "three_trees.hpp"
 
 using namespace simulated_ledger;
 
@@ -46,10 +47,11 @@ class driver : public Base {
 
 class tree_driver : public actor<locate, nudge> {
  public:
-  tree_driver(machines* all, std::size_t node) {
+  tree_driver(machines* all, std::size_t node, backoff retries = no_backoff) {
     spawn_subtree(*this, "healthy", [](children&) {}).value();
     device_ = spawn_subtree(*this, "device", [&](children& tree) {
-                return tree.add<driver<actor<locate, nudge>>>("driver", all, node);
+                return tree.add<driver<actor<locate, nudge>>>(
+                    child_spec{.id = "driver", .backoff = retries}, all, node);
               }).value();
   }
   void on(const locate& l, reply_slot<location> slot) {
@@ -59,6 +61,21 @@ class tree_driver : public actor<locate, nudge> {
 
  private:
   ref<locate, nudge> device_;
+};
+
+class outer_driver : public actor<locate, nudge> {
+ public:
+  outer_driver(machines* all, std::size_t node) {
+    const auto build = [&](children& tree) { return tree.add<tree_driver>("inner", all, node); };
+    inner_ = spawn_subtree(*this, "tree", build).value();
+  }
+  void on(const locate& l, reply_slot<location> slot) {
+    delegate(*this, inner_, l, std::move(slot));
+  }
+  void on(const nudge& n) { send(inner_, n); }
+
+ private:
+  ref<locate, nudge> inner_;
 };
 
 struct workshop {
@@ -165,4 +182,62 @@ TEST_CASE("a preferred node that cannot start a singleton loses none of its mess
   CHECK(w.all.attempts > attempts + 2);
   CHECK(w.all.nudges == 100);
   for (auto& each : asked) CHECK(each.take().value().node == 1);
+}
+
+TEST_CASE("a singleton moves on if its tree starts, but an actor of it never does") {
+  workshop::builder build;
+  SUBCASE("that actor has a backoff") {
+    build = [](children& top, machines* all, std::size_t node) {
+      return top.single<tree_driver>("driver", all, node, backoff{});
+    };
+  }
+  SUBCASE("it is in a further subtree, so that the whole tree keeps giving up") {
+    build = [](children& top, machines* all, std::size_t node) {
+      return top.single<outer_driver>("driver", all, node);
+    };
+  }
+  for (std::size_t working = 0; working < 3; ++working) {
+    CAPTURE(working);
+    workshop w{working, build};
+    w.l.run.advance(30s);
+    w.check_served();
+  }
+}
+
+TEST_CASE("a tree whose actor with a backoff starts nowhere ends up on its preferred node") {
+  workshop w{3, [](children& top, machines* all, std::size_t node) {
+               return top.single<tree_driver>(
+                   group_spec{.id = "driver", .rank = static_cast<std::uint32_t>(node)}, all, node,
+                   backoff{100ms, 1s, 1'000});
+             }};
+  w.l.run.advance(60s);
+  w.all.working = 0;
+  w.l.run.advance(2s);
+  const int attempts = w.all.attempts;
+  w.check_served();
+  CHECK(w.all.attempts == attempts);
+}
+
+TEST_CASE("two nodes that keep restarting do not keep a plain singleton from a third") {
+  bool has_ranks = true;
+  SUBCASE("they are preferred") {}
+  SUBCASE("all ranks are equal") { has_ranks = false; }
+  machines all{0};
+  simulated_trees::three_trees<ref<locate>> c{
+      {}, true, [&](children& top, ref<locate>& own, std::size_t node) {
+        const group_spec spec{.id = "single", .rank = has_ranks && node == 2 ? 1U : 0U};
+        own = top.single<driver<actor<locate>>>(spec, &all, all.working);
+      }};
+  c.start();
+  c.run.advance(8s);
+  std::vector<testing::executor::question<locate>> asked;
+  for (std::size_t turn = 1; turn < 24; ++turn) {
+    c.run.end(turn % 2, testing::crash::powered_off);
+    c.run.advance(500ms);
+    c.run.start(turn % 2);
+    c.run.advance(1250ms);
+    if (turn >= 12) asked.push_back(c.begin(2, c.at[2], locate{}));
+  }
+  c.run.advance(100ms);
+  for (const auto& each : asked) CHECK(each.answered());
 }
