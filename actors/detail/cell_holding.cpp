@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Timers, one-way messages and exit notices under the quarantine. Nobody would send them again, so
+// Timers, one-way messages and notices under the quarantine. Nobody would send them again, so
 // a refusal that ends only delays them.
 #include <coppice/actors/detail/cell_private.hpp>
 
@@ -24,6 +24,15 @@ bool is_final_refusal(const error& why) noexcept {
   return error_access::of(why) == execution::declined;
 }
 
+/// Such a notice carries a program's data, and no further one comes until it is handled.
+bool is_hashed_notice(const node& x) noexcept {
+  return x.type->kind == node_kind::notice && x.type->hash;
+}
+
+bool is_dropped(const node& x, const error& why) noexcept {
+  return is_final_refusal(why) && !is_hashed_notice(x);
+}
+
 template <class Notice>
 std::uint64_t exit_notice_hash(const node& x) noexcept {
   if (!has_record(x, notice_node<Notice>::type_record)) return 0;
@@ -36,6 +45,7 @@ std::uint64_t exit_notice_hash(const node& x) noexcept {
 
 /// Exit notices are equal if the same path has ended with the same kind of reason.
 running_message identity_of(const node& x) noexcept {
+  if (is_hashed_notice(x)) return {x.type->event, &x, x.type->hash(&x)};
   return {x.type->event, &x, exit_notice_hash<ended>(x) | exit_notice_hash<exit_signal>(x)};
 }
 
@@ -90,7 +100,8 @@ void cell::screen_timer(timer_key key) {
 void cell::dispatch_uncounted(node* x) {
   const bool is_exit_notice = has_record(*x, notice_node<ended>::type_record) ||
                               has_record(*x, notice_node<exit_signal>::type_record);
-  if (is_exit_notice || ((is_holding() || pushes_back()) && x->type->kind == node_kind::credit))
+  if (is_exit_notice || is_hashed_notice(*x) ||
+      ((is_holding() || pushes_back()) && x->type->kind == node_kind::credit))
     screen_one_way(x);
   else if (!not_for_us(x)) call_uncounted_handler(x);
 }
@@ -111,7 +122,7 @@ void cell::screen_one_way(node* x) {
     const std::optional<error> why = refusal_by_screen(*this, message);
     if (!why) return call_admitted_handler(x, message);
     if (!may_wait) return refuse_screened(*this, x, *why);
-    if (is_final_refusal(*why)) return drop_refused(x, *why);
+    if (is_dropped(*x, *why)) return drop_refused(x, *why);
     warn_once_a_minute(*this, held().next_delay_warning,
                        "one-way messages wait for the end of a quarantine", *message.event, *why);
   }
@@ -195,7 +206,7 @@ void cell::handle_held(std::uint32_t list) {
     if (is_postponed(x)) return verdict::runs;  // it is screened when it is released
     message = identity_of(x);
     why = refusal_by_screen(*this, message);
-    return !why ? verdict::runs : is_final_refusal(*why) ? verdict::is_dropped : verdict::waits;
+    return !why ? verdict::runs : is_dropped(x, *why) ? verdict::is_dropped : verdict::waits;
   });
   const bool drops_oldest = policy_ == overflow::drop_oldest;
   while (!next.message && messages.is_over_limit())

@@ -27,6 +27,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <tuple>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -72,6 +73,8 @@ struct registry_changed {
 
   /// Whether the notice comes from that registry.
   bool of(const registry_ref<E>& which) const { return which.path() == registry; }
+  /// For the quarantine. A follower that starts again is told the same with other entries.
+  friend auto identifying_fields(const registry_changed& c) { return std::tie(c.registry, c.key); }
 };
 
 /// Lists values by key, with a copy on each node that has a registry at the same path. A value
@@ -93,6 +96,7 @@ class registry final : public actor<detail::entry_update<E>> {
       added.push_back(detail::typed_entries<E>::listed(std::move(each.value)));
       added.back().value->first_id = each.first_id;
       added.back().value->id = each.id;
+      added.back().value->refs = each.refs;
     }
     return receiver_.receive(update.head, std::move(added));
   }
@@ -152,7 +156,7 @@ namespace detail {
 template <class E>
 struct typed_entries {
   template <class... Es>
-  using has_notice = std::bool_constant<one_of<registry_changed<E>, Es...>>;
+  using has_notice = std::bool_constant<one_of<registry_changed<E>, bare_t<Es>...>>;
 
   static entry_type type() noexcept {
     return {event_type_of<E>,

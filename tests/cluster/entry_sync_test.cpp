@@ -42,10 +42,10 @@ struct two_copies {
     std::vector<entry_sync::outgoing> all = writer.sync.advance(now);
     return all.empty() ? std::nullopt : std::optional{std::move(all.front().update)};
   }
-  update_outcome deliver(const untyped_update& update, bool has_room = true) {
+  update_reply deliver(const untyped_update& update, bool has_room = true, bool resolves = true) {
     std::vector<keyed_value> added;
     for (const listed_ptr& each : update.added) {
-      added.push_back({"key", std::make_shared<listed_value>()});
+      added.push_back({"key", std::make_shared<listed_value>(), !resolves});
       added.back().value->id = each->id;
       added.back().value->first_id = each->first_id;
     }
@@ -93,7 +93,8 @@ void play_faults(two_copies& c, std::mt19937_64& random) {
       const untyped_update& sent = any(4) == 0 ? on_link.at(any(on_link.size())) : on_link.back();
       const std::size_t fate = any(6);
       const bool arrives = fate > 0, is_answered = fate > 1;
-      const update_outcome outcome = arrives ? c.deliver(sent, any(10) != 0) : update_outcome{};
+      const bool has_room = any(10) != 0, resolves = any(10) != 0;
+      const update_reply outcome = arrives ? c.deliver(sent, has_room, resolves) : update_reply{};
       if (is_answered) c.writer.sync.on_reply(0, sent.head.number, outcome, c.now);
       else c.lose(sent);
     }
@@ -145,7 +146,7 @@ TEST_CASE("an update stays within its size, and a removal of many entries takes 
   c.settle();
   for (std::size_t i = 0; i < 3 * entry_sync::sweep_step; ++i) c.add();
   const untyped_update first = c.next().value();
-  CHECK(first.added.size() == 1'000 / 19);
+  CHECK(first.added.size() == 1'000 / 22);
   c.lose(first);
   c.settle();
   c.reader.sync.on_status(0, opinion::left, 1);
@@ -164,7 +165,7 @@ TEST_CASE("an update of a peer's earlier process is not applied") {
   c.add();
   const untyped_update late = c.next().value();
   c.reader.sync.on_status(0, opinion::up, 2);
-  CHECK(c.deliver(late) == update_outcome::later);
+  CHECK(c.deliver(late).outcome == update_outcome::later);
   CHECK(c.reader.ids().empty());
 }
 
@@ -175,9 +176,9 @@ TEST_CASE("a peer's next process waits until the entries of the earlier one are 
   c.reader.sync.on_status(0, opinion::up, 2);
   const untyped_update first{
       {.node = "writer", .process = 2, .list = 1, .number = 1, .begins_list = true}, {}};
-  CHECK(c.deliver(first) == update_outcome::later);
+  CHECK(c.deliver(first).outcome == update_outcome::later);
   c.reader.sync.advance(c.now);
-  CHECK(c.deliver(first) == update_outcome::applied);
+  CHECK(c.deliver(first).outcome == update_outcome::applied);
 }
 
 TEST_CASE("an update that its retry has overtaken does not bring a removed entry back") {

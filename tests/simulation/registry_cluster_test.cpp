@@ -43,6 +43,28 @@ struct mixed_builds : registry_site {
   registry_ref<level_3> third;
 };
 
+class fragile_follower : public actor<registry_changed<online>> {
+ public:
+  fragile_follower(const people_ref& people, testing::simulation* run, int* crashes,
+                   std::size_t* listed)
+      : run_(*run), crashes_(*crashes), listed_(*listed) {
+    follow_entries(*this, people, "hall");
+  }
+  task<> on(const registry_changed<online>& change) {
+    listed_ = change.added.size();
+    if (change.added.empty() || change.added.front().value.user != "poison") co_return;
+    ++crashes_;
+    run_.segfault(0);
+    auto dying = pause(1s);
+    co_await dying;
+  }
+
+ private:
+  testing::simulation& run_;
+  int& crashes_;
+  std::size_t& listed_;
+};
+
 struct ping {
   static constexpr std::string_view name = "plant.ping";
   using reply = done;
@@ -319,10 +341,33 @@ TEST_CASE("an update and its reply keep their bytes") {
   };
   using update = detail::entry_update<online>;
   CHECK(update::name == "chat.online entries");
-  CHECK(hex_of(update{{"a", 1, 2, 3, true, false, {4}}, {{5, 6, {"r", "u"}}}}) ==
+  CHECK(hex_of(update{{"a", 1, 2, 3, true, false, {4}}, {{5, 6, 7, {"r", "u"}}}}) ==
         "9297a161010203c3c29104"
-        "9193050692a172a175");
+        "919405060792a172a175");
   using enum detail::update_outcome;
-  CHECK(hex_of(std::vector<detail::update_reply>{{applied}, {later}, {send_all}, {full}}) ==
-        "949100910191029103");
+  CHECK(hex_of(std::vector<detail::update_reply>{{applied, {8}}, {later}, {send_all}, {full}}) ==
+        "9492009108920190920290920390");
+}
+
+TEST_CASE("an entry that crashes a follower's process is quarantined until its release") {
+  registry_site s;
+  int crashes = 0;
+  std::size_t listed = 0;
+  s.more = [&](children& top, site_refs& own, std::size_t node) {
+    if (node == 0) top.add<fragile_follower>("fragile", own.people, &s.run, &crashes, &listed);
+  };
+  s.start();
+  s.enter(1, "poison");
+  for (int i = 0; i < 120; ++i) {
+    s.run.advance(500ms);
+    s.run.start();
+  }
+  CHECK(crashes == 2);
+  s.enter(1, "bo");
+  s.enter(2, "cy");
+  s.run.advance(1s);
+  CHECK(s.follow(0).users_in("hall").size() == 2);
+  s.run.run_on(0, [](testing::simulated_node& n) { n.release_quarantine(); });
+  s.run.advance(2s);
+  CHECK(listed == 2);
 }

@@ -190,3 +190,45 @@ TEST_CASE("a process has at most 1,000 registries, and one type for each path") 
   CHECK_THROWS_WITH(find_entries(run.system().spawn<registry<contact>>({.id = "0"}), 1),
                     Contains{"choose another id"});
 }
+
+TEST_CASE("a small registry keeps working beside one that has reached the memory limit") {
+  registry_site s;
+  people_ref small;
+  s.more = [&small](children& top, site_refs&, std::size_t node) {
+    if (node == 0) small = top.add<registry<online>>("small");
+  };
+  s.start();
+  limit_memory(s, 0, limit_bytes);
+  REQUIRE(!s.fill(0, 10'000));
+  CHECK(s.in(0, s.at[0].second, [&](agent& a) { register_entry(a, small, {"hall", large}); }));
+}
+
+TEST_CASE("an entry whose ref a peer cannot resolve yet is reported, and listed when it can") {
+  registry_site s{{.limits = {.remote_addresses = 200}}};
+  std::array<registry_ref<contact>, 3> all;
+  s.more = [&all](children& top, site_refs&, std::size_t node) {
+    all.at(node) = top.add<registry<contact>>("contacts");
+  };
+  s.start();
+  const auto add = [&](int number, const ref<>& who) {
+    s.in(0, s.at[0].first, [&](agent& a) { register_entry(a, all[0], {number, {who}}); }).value();
+  };
+  std::vector<registry_entry<contact>> kept;  // they use up beta's addresses
+  for (int round = 0; round < 3; ++round) {
+    for (int i = 0; i < 90; ++i) add(i, s.spawn(0));
+    s.run.advance(2s);
+    for (int i = 0; i < 90; ++i)
+      for (const auto& each : find_entries(all[1], i)) kept.push_back(each);
+  }
+  CHECK(std::ranges::all_of(kept, [](const auto& each) { return bool{each.value.at.at(0)}; }));
+  CHECK(s.lists(1).views().at(0).entries < 90);
+  CHECK(s.view(0).problems.at(0).find("limits.remote_addresses") != std::string::npos);
+  add(90, {});
+  s.run.advance(20ms);
+  CHECK(find_entries(all[1], 90).size() == 1);
+  kept.clear();
+  s.run.advance(15s);
+  for (int i = 0; i < 90; ++i) CHECK(find_entries(all[1], i).at(0).value.at.at(0));
+  CHECK(s.view(0).problems.empty());
+  all = {};
+}

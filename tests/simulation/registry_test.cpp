@@ -63,6 +63,16 @@ class cache : public actor<get_size> {
   }
   cache_size on(const get_size&) const { return {7}; }
 };
+class watchman : public reentrant_actor<registry_changed<online>> {
+ public:
+  watchman(const people_ref& people, mirror* seen) : seen_(*seen) {
+    follow_entries(*this, people, "hall");
+  }
+  void on(const registry_changed<online>& change) { seen_.apply(change); }
+
+ private:
+  mirror& seen_;
+};
 struct add_up {
   using reply = cache_size;
 };
@@ -228,6 +238,18 @@ TEST_CASE("a follower gets the current entries first, and then their changes") {
   s.run.advance(20ms);
   CHECK(s.ask(1, sign, count_people{}).value().people == 0);
   CHECK(empty.notices == 1);
+}
+
+TEST_CASE("a reentrant actor can follow") {
+  mirror seen;
+  registry_site s;
+  s.more = [&seen](children& top, site_refs& own, std::size_t node) {
+    if (node == 0) top.add<watchman>("watchman", own.people, &seen);
+  };
+  s.start();
+  s.enter(1, "bo");
+  s.run.advance(20ms);
+  CHECK(seen.users_in("hall") == names{"beta:bo"});
 }
 
 TEST_CASE("changes are merged while a notice waits, and a full mailbox drops none") {

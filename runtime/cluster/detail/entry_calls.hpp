@@ -60,6 +60,7 @@ struct listed_as final : listed_value {
 template <class E>
 struct sent_entry {
   std::uint64_t first_id = 0, id = 0;
+  std::uint32_t refs = 0;
   E value{};
 };
 
@@ -89,7 +90,7 @@ void ask_for_update(cell& from, cell* to, untyped_update&& sent, std::int64_t ms
   entry_update<E> update{std::move(sent.head), {}};
   update.added.reserve(sent.added.size());
   for (const listed_ptr& x : sent.added)
-    update.added.push_back({x->first_id, x->id, listed_as<E>::in(*x)});
+    update.added.push_back({x->first_id, x->id, x->refs, listed_as<E>::in(*x)});
   detail_asked::make<entry_update<E>>(from, to, std::move(update), ms).then(std::move(then));
 }
 

@@ -33,6 +33,7 @@ struct listed_value {
   std::uint64_t first_id = 0;  ///< the oldest id among this value and those that it has replaced
   std::uint32_t bytes = 0;  ///< of memory
   std::uint32_t encoded_bytes = 0;  ///< only of this node's own values
+  std::uint32_t refs = 0;  ///< that were not empty on its own node
   std::atomic<std::size_t>* counted_in = nullptr;
 };
 using listed_ptr = std::shared_ptr<listed_value>;
@@ -41,6 +42,7 @@ using listed_ptr = std::shared_ptr<listed_value>;
 struct keyed_value {
   std::string key;
   listed_ptr value;
+  bool lacks_refs = false;  ///< this node could not resolve them
 };
 
 /// What a follower has not been told yet.
@@ -57,6 +59,7 @@ enum class update_outcome : std::uint8_t {
 };
 struct update_reply {
   update_outcome outcome = update_outcome::applied;
+  std::vector<std::uint64_t> unresolved{};  ///< the ids that are not listed for lack of their refs
 };
 
 /// An update without its added values. Fields may be appended.

@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/cluster/registry/entry_lists_private.hpp>
+#include <coppice/runtime/cluster/registry/value_survey_private.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
 
 #include <algorithm>
@@ -19,36 +20,11 @@ namespace {
 constexpr std::size_t max_entry_bytes = 4'096;
 constexpr std::size_t max_actor_entries = 10'000, max_followed_keys = 10'000;
 constexpr std::size_t max_node_entries = 1'000'000;
-/// What a ref's encoding has besides its path, at most.
-constexpr std::size_t encoded_ref_bytes = 20;
+/// A registry with fewer entries is not the cause of a shortage, so its actors may still start.
+constexpr std::size_t small_registry = 100;
 /// The memory of an actor's note of an entry, of a followed key, and of its first use of either.
 /// The row `registry_bytes` of the benchmarks checks these estimates.
 constexpr std::size_t owner_record_bytes = 176, follower_bytes = 544, attachment_bytes = 700;
-
-/// Measures a value's encoding, and finds the actors that it refers to.
-class value_survey final : public ref_port {
- public:
-  value_survey(const entry_type& type, const listed_value& of) {
-    thread_local std::vector<std::byte> buffer;
-    buffer.clear();
-    writer to{buffer, this};
-    type.encode(of, to);
-    bytes += buffer.size();
-    failure = to.failure();
-    if (buffer.capacity() > 2 * max_entry_bytes) buffer = std::vector<std::byte>{};
-  }
-
-  std::size_t bytes = 0;
-  std::vector<const cell*> addresses;
-  const char* failure = nullptr;
-
- private:
-  void write(writer&, cell* target) override {
-    addresses.push_back(target);
-    bytes += target->path().size() + encoded_ref_bytes;
-  }
-  cell_ptr read(reader&) override { return {}; }
-};
 
 /// What one incarnation has registered and follows, in all registries.
 class own_entries final : public attachment {
@@ -124,14 +100,16 @@ error no_memory_for_entries() {
 result<void> own_entries::add(entry_list& in, keyed_value added) {
   if (const auto why = refusal_of_key(added.key)) return *why;
   value_survey survey{in.type, *added.value};
+  const std::size_t encoded_bytes = survey.encoded_bytes();
   if (survey.failure)
     return error{errc::invalid, std::string{"the value cannot be encoded: "} + survey.failure};
   if (const std::size_t most = std::min(max_entry_bytes, in.all.limits().message_bytes / 2);
-      survey.bytes > most)
+      encoded_bytes > most)
     return error{errc::invalid, "an encoded value can have at most " + std::to_string(most) +
-                                    " bytes; this one has " + std::to_string(survey.bytes) +
+                                    " bytes; this one has " + std::to_string(encoded_bytes) +
                                     ": register a ref, and ask its actor for the rest"};
-  added.value->encoded_bytes = static_cast<std::uint32_t>(survey.bytes);
+  added.value->encoded_bytes = static_cast<std::uint32_t>(encoded_bytes);
+  added.value->refs = static_cast<std::uint32_t>(survey.addresses.size());
   const auto [own, is_new] = entries_.try_emplace({&in, added.key});
   result<void> outcome =
       entries_.size() <= max_actor_entries
@@ -147,8 +125,10 @@ result<void> own_entries::list_value(entry_list& in, keyed_value added,
   const std::size_t overhead = entry_list::record_bytes + owner_record_bytes +
                                2 * added.key.size() + addresses.size() * entry_list::own_ref_bytes;
   const std::size_t bytes = added.value->bytes + overhead;
-  if (!in.all.make_room(bytes, entry_memory::use::own_entries) && bytes > own.bytes)
-    return no_memory_for_entries();
+  using use = entry_memory::use;
+  const bool fits = in.all.make_room(bytes, use::own_entries) || bytes <= own.bytes ||
+                    (in.size() < small_registry && in.all.make_room(bytes, use::peers_entries));
+  if (!fits) return no_memory_for_entries();
   const std::size_t most =
       in.has_refs ? std::min(max_node_entries, in.all.max_addresses()) : max_node_entries;
   const entry_list::access locked{in};
@@ -175,7 +155,7 @@ result<void> own_entries::follow(cell& actor, entry_list& in, const std::string&
                                   " keys: unfollow those that it no longer needs"};
   const std::size_t bytes = follower_bytes + key.size();
   if (!in.all.make_room(bytes, entry_memory::use::peers_entries)) return no_memory_for_entries();
-  const auto added = std::make_shared<entry_follower>(in.shared_from_this(), actor);
+  const auto added = std::make_shared<entry_follower>(in.shared_from_this(), actor, key);
   followed_.emplace(place{&in, key}, added);
   memory_ += bytes;
   entry_list::access{in}.table.add_follower(*added, key);

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/notify_private.hpp>
+#include <coppice/actors/detail/payload_hash.hpp>
 #include <coppice/runtime/cluster/detail/entry_calls.hpp>
 #include <coppice/runtime/cluster/registry/entry_lists_private.hpp>
 
@@ -10,6 +11,23 @@
 #include <utility>
 
 namespace coppice::detail {
+
+namespace {
+
+std::uint64_t hash_of_notices(const std::string& path, const std::string& key) {
+  payload_hasher to;
+  hash_fields<true>{to}(path, key);
+  return to.result();
+}
+
+}  // namespace
+
+entry_follower::entry_follower(std::shared_ptr<entry_list> of, cell& who,
+                               const std::string& followed)
+    : list(std::move(of)),
+      actor(&who),
+      incarnation(who.incarnation()),
+      hash(hash_of_notices(list->path, followed)) {}
 
 /// It is lazy, so that it has all changes up to the start of its handler.
 struct entry_list::waiting_notice final : notice, pool_allocated {
@@ -23,6 +41,9 @@ struct entry_list::waiting_notice final : notice, pool_allocated {
     if (self->is_open) return;
     const std::lock_guard lock{self->follower->list->mutex_};
     self->follower->waiting = nullptr;
+  }
+  static std::uint64_t hash_of(const node* x) {
+    return static_cast<const waiting_notice*>(x)->follower->hash;
   }
   static node* open(node* x) {
     auto& self = *static_cast<waiting_notice*>(x);
@@ -99,6 +120,7 @@ entry_list::entry_list(core& home, entry_lists& among, std::string at, const ent
       notice_record_{{.destroy = &waiting_notice::drop,
                       .event = &of.changed,
                       .kind = node_kind::notice,
+                      .hash = &waiting_notice::hash_of,
                       .fingerprint = lazy_node_type::mark},
                      &waiting_notice::open},
       size_gauge_(home.metrics.own(metric_kind::gauge, "coppice_registry_entries",
@@ -110,6 +132,11 @@ void entry_list::count(listed_value& value, std::size_t further_bytes) const noe
   value.bytes += static_cast<std::uint32_t>(further_bytes);
   value.counted_in = memory_.get();
   memory_->fetch_add(value.bytes, std::memory_order_relaxed);
+}
+
+std::size_t entry_list::size() const {
+  const std::lock_guard lock{mutex_};
+  return table_.size();
 }
 
 std::vector<listed_ptr> entry_list::find(const std::string& key) const {

@@ -22,12 +22,12 @@ class entry_lists;
 
 /// One incarnation as the follower of one key. The list's lock guards the mutable members.
 struct entry_follower final : entry_table::follow, std::enable_shared_from_this<entry_follower> {
-  entry_follower(std::shared_ptr<entry_list> of, cell& who) noexcept
-      : list(std::move(of)), actor(&who), incarnation(who.incarnation()) {}
+  entry_follower(std::shared_ptr<entry_list> of, cell& who, const std::string& followed);
 
   const std::shared_ptr<entry_list> list;
   const cell_ptr actor;
   const std::uint32_t incarnation;
+  const std::uint64_t hash;  ///< identifies its notices for the quarantine
   notice* waiting = nullptr;  ///< in the actor's mailbox
   tick waits_since = 0;
   bool is_evicted = false;  ///< it follows no longer, and crashes at its next notice
@@ -81,6 +81,7 @@ class entry_list : public std::enable_shared_from_this<entry_list> {
   const std::string& peer(std::size_t which) const noexcept { return sync_.peers()[which]; }
   /// Makes `value` count towards the node's sum until it is destroyed.
   void count(listed_value& value, std::size_t further_bytes) const noexcept;
+  std::size_t size() const;
   /// Sorted by node and id.
   std::vector<listed_ptr> find(const std::string& key) const;
   /// Only on the follower's thread.

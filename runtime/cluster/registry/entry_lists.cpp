@@ -144,6 +144,9 @@ std::string describe(const entry_sync::problem& with_peer) {
       return with_peer.cause + "; only append fields to an entry, or give the registry another id";
     case unreadable:
       return "its build cannot decode some of the values: deploy the same build on all nodes";
+    case unresolved:
+      return "it cannot resolve the refs in them: raise limits.remote_addresses, and check that "
+             "both cluster files list the same nodes";
     case full:
       return "its memory limit has no room for them: raise limits.memory_bytes, or register less";
   }

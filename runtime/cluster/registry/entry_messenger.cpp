@@ -9,6 +9,7 @@
 #include <coppice/runtime/cluster/detail/entry_calls.hpp>
 #include <coppice/runtime/cluster/local_cluster_private.hpp>
 #include <coppice/runtime/cluster/registry/entry_lists_private.hpp>
+#include <coppice/runtime/cluster/registry/value_survey_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -152,7 +153,7 @@ class entry_messenger final
     {
       const entry_list::access locked{*of.list};
       locked.on_work_begun();
-      if (reply) locked.sync.on_reply(peer, number, reply->outcome, cell_->now());
+      if (reply) locked.sync.on_reply(peer, number, *reply, cell_->now());
       else
         locked.sync.on_failure(peer, number, failure_of(reply.error()),
                                reply.error().why() ? reply.error().why()->what : "", cell_->now());
@@ -204,9 +205,13 @@ update_reply entry_receiver::receive(const update_head& head,
                                      std::vector<keyed_value> added) const {
   const std::size_t overhead =
       entry_list::record_bytes + (list_->has_refs ? entry_list::proxy_bytes : 0);
-  for (const keyed_value& each : added) list_->count(*each.value, overhead + each.key.size());
+  for (keyed_value& each : added) {
+    list_->count(*each.value, overhead + each.key.size());
+    each.lacks_refs = each.value->refs > 0 && list_->has_refs &&
+                      value_survey{list_->type, *each.value}.addresses.size() < each.value->refs;
+  }
   const bool has_room = added.empty() || list_->all.make_room(0, entry_memory::use::peers_entries);
-  return {entry_list::access{*list_}.sync.receive(head, added, has_room)};
+  return entry_list::access{*list_}.sync.receive(head, added, has_room);
 }
 
 }  // namespace coppice::detail

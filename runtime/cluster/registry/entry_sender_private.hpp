@@ -10,6 +10,7 @@
 #include <deque>
 #include <optional>
 #include <set>
+#include <vector>
 
 namespace coppice::detail {
 
@@ -49,13 +50,15 @@ class entry_sender {
   untyped_update next(tick now);
   /// False: the update is not the one in flight, and its end must be ignored.
   bool awaits(std::uint64_t number) const noexcept { return sent_ && sent_->number == number; }
-  void on_reply(update_outcome outcome, tick now);
+  void on_reply(const update_reply& reply, tick now);
   void on_failure(update_failure why, tick now);
 
   /// Whether the peer has yet to confirm some values, or the end of the list.
   bool has_additions() const noexcept { return std::max(newest_id(), list_end_) > confirmed_; }
   /// The number of own values that the peer lacks, because it cannot decode them.
   std::size_t unreadable() const noexcept { return unreadable_.size(); }
+  /// The number of those that are sent again, because it could not resolve their refs.
+  std::size_t unresolved() const noexcept { return unresolved_.size(); }
 
  private:
   struct in_flight {
@@ -64,10 +67,13 @@ class entry_sender {
     std::size_t additions = 0;
     std::uint64_t up_to = 0;  ///< an id
     std::uint64_t last_id = 0, last_first_id = 0;  ///< of its last addition
+    std::vector<std::uint64_t> repeated{};  ///< from `unresolved_`
   };
 
   std::uint64_t newest_id() const noexcept { return own_.empty() ? 0 : own_.rbegin()->first; }
   void add_changes(untyped_update& to, in_flight& sent, tick now) const;
+  bool append(untyped_update& to, std::size_t& bytes, const listed_ptr& value) const;
+  void note_unresolved(const in_flight& sent, const std::vector<std::uint64_t>& ids, tick now);
   void retry_later(tick longest, tick now) noexcept;
 
   const entry_table::records& own_;
@@ -79,7 +85,9 @@ class entry_sender {
   std::uint64_t confirmed_ = 0;  ///< the peer has all values up to this id
   std::uint64_t sent_up_to_ = 0;  ///< and may have those up to this one
   std::deque<std::uint64_t> removed_;  ///< by `first_id`, until the peer confirms that
-  std::set<std::uint64_t> unreadable_;  ///< by id
+  std::set<std::uint64_t> unreadable_, unresolved_;  ///< by id
+  std::uint64_t last_repeated_ = 0;  ///< they take turns, because some may never be resolved
+  tick repeats_from_ = 0;
   std::optional<in_flight> sent_;
   std::size_t changes_ = max_changes;  ///< in the next update
   tick next_at_ = 0;  ///< of an update without changes

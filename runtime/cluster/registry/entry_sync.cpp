@@ -64,14 +64,14 @@ void entry_sync::begin_sweep(peer& of) {
   if (std::exchange(of.has_older_values, false)) of.sweeps_from = 0;
 }
 
-update_outcome entry_sync::receive(const update_head& head, std::vector<keyed_value>& added,
-                                   bool has_room) {
+update_reply entry_sync::receive(const update_head& head, std::vector<keyed_value>& added,
+                                 bool has_room) {
   const auto found = std::ranges::find(setup_.peers, head.node);
-  if (found == setup_.peers.end()) return update_outcome::later;
+  if (found == setup_.peers.end()) return {update_outcome::later};
   peer& p = peers_[static_cast<std::size_t>(found - setup_.peers.begin())];
   // The values of an earlier process must go first, because the next one uses the same ids.
   if (!p.is_reachable() || p.process != head.process || p.sweeps_from || head.number <= p.number)
-    return update_outcome::later;
+    return {update_outcome::later};
   p.number = head.number;
   if (head.list != p.list && head.begins_list) {
     p.list = head.list;
@@ -80,29 +80,40 @@ update_outcome entry_sync::receive(const update_head& head, std::vector<keyed_va
     p.has_older_values = !table_.of(p.source).empty();
     p.sender.hurry();
   }
-  if (head.list != p.list || !p.is_list_open) return update_outcome::send_all;
+  if (head.list != p.list || !p.is_list_open) return {update_outcome::send_all};
   for (const std::uint64_t first_id : head.removed) table_.remove(p.source, first_id);
   if (!has_room && !added.empty()) {
     begin_sweep(p);  // they may be what takes the room
-    return update_outcome::full;
+    return {update_outcome::full};
   }
-  for (keyed_value& each : added) {
-    const std::uint64_t first_id = each.value->first_id;
-    table_.put(p.source, first_id, std::move(each), p.stamp);
-  }
+  update_reply reply = apply(p, added);
   if (head.completes_list) {
     p.is_met = true;
     begin_sweep(p);
   }
-  return update_outcome::applied;
+  return reply;
 }
 
-void entry_sync::on_reply(std::size_t from, std::uint64_t number, update_outcome outcome,
+update_reply entry_sync::apply(peer& from, std::vector<keyed_value>& added) {
+  update_reply reply;
+  for (keyed_value& each : added) {
+    const std::uint64_t first_id = each.value->first_id;
+    if (!each.lacks_refs) {
+      table_.put(from.source, first_id, std::move(each), from.stamp);
+      continue;
+    }
+    table_.remove(from.source, first_id);
+    reply.unresolved.push_back(each.value->id);
+  }
+  return reply;
+}
+
+void entry_sync::on_reply(std::size_t from, std::uint64_t number, const update_reply& reply,
                           tick now) {
   peer& p = peers_[from];
   if (!p.sender.awaits(number)) return;
-  p.sender.on_reply(outcome, now);
-  if (outcome == update_outcome::full) p.last_problem = {problem::kind::full};
+  p.sender.on_reply(reply, now);
+  if (reply.outcome == update_outcome::full) p.last_problem = {problem::kind::full};
   else if (p.last_problem.what != problem::kind::full || !p.sender.has_additions())
     p.last_problem = {};
 }
@@ -160,6 +171,7 @@ entry_sync::problem entry_sync::problem_with(std::size_t which) const {
   const peer& p = peers_[which];
   if (own().empty()) return {};
   if (p.last_problem.what != problem::kind::none) return p.last_problem;
+  if (p.sender.unresolved() > 0) return {problem::kind::unresolved};
   return {p.sender.unreadable() > 0 ? problem::kind::unreadable : problem::kind::none};
 }
 

@@ -37,7 +37,7 @@ class entry_sync {
   };
   /// Why a peer lacks some of this node's entries.
   struct problem {
-    enum class kind : std::uint8_t { none, denied, incompatible, unreadable, full };
+    enum class kind : std::uint8_t { none, denied, incompatible, unreadable, unresolved, full };
     kind what = kind::none;
     std::string cause{};
 
@@ -57,8 +57,8 @@ class entry_sync {
   // ---- peers ----
   void on_status(std::size_t of, opinion now, std::uint64_t process);
   /// `has_room`: the memory limit allows the added values.
-  update_outcome receive(const update_head& head, std::vector<keyed_value>& added, bool has_room);
-  void on_reply(std::size_t from, std::uint64_t number, update_outcome outcome, tick now);
+  update_reply receive(const update_head& head, std::vector<keyed_value>& added, bool has_room);
+  void on_reply(std::size_t from, std::uint64_t number, const update_reply& reply, tick now);
   void on_failure(std::size_t from, std::uint64_t number, update_failure why, std::string cause,
                   tick now);
 
@@ -98,6 +98,7 @@ class entry_sync {
     std::optional<std::uint64_t> sweeps_from{};  ///< the handle from which those are removed
   };
 
+  update_reply apply(peer& from, std::vector<keyed_value>& added);
   void drop_entries(peer& of) const;
   static void begin_sweep(peer& of);
 
