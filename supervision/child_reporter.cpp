@@ -34,6 +34,7 @@ void record_outcome(const action& a, const cell& child, const child_spec& spec) 
 }
 
 /// A supervisor starts without a child that has a backoff, so its own report hides that failure.
+/// With `park`, the program has declared that it can run without the child.
 void tell_singleton_above(const cell& child, subtree_news::stage reached) {
   if (!child.parent() || !place_of_supervisor(*child.parent())) return;
   if (cell* const owner = nearest_owner(child))
@@ -92,7 +93,7 @@ std::vector<child_failure> child_reporter::failures() const {
 void child_reporter::report(const action& a, const cell* child) const {
   const child_spec* const spec = child ? &rules.spec(a.child) : nullptr;
   if (child) record_outcome(a, *child, *spec);
-  if (child && spec->backoff != no_backoff) {
+  if (child && spec->backoff != no_backoff && !spec->park) {
     if (a.about == report_context::start_error)
       tell_singleton_above(*child, subtree_news::stage::missing);
     if (a.about == report_context::progress)

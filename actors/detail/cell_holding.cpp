@@ -29,10 +29,6 @@ bool is_hashed_notice(const node& x) noexcept {
   return x.type->kind == node_kind::notice && x.type->hash;
 }
 
-bool is_dropped(const node& x, const error& why) noexcept {
-  return is_final_refusal(why) && !is_hashed_notice(x);
-}
-
 template <class Notice>
 std::uint64_t exit_notice_hash(const node& x) noexcept {
   if (!has_record(x, notice_node<Notice>::type_record)) return 0;
@@ -100,10 +96,18 @@ void cell::screen_timer(timer_key key) {
 void cell::dispatch_uncounted(node* x) {
   const bool is_exit_notice = has_record(*x, notice_node<ended>::type_record) ||
                               has_record(*x, notice_node<exit_signal>::type_record);
-  if (is_exit_notice || is_hashed_notice(*x) ||
-      ((is_holding() || pushes_back()) && x->type->kind == node_kind::credit))
-    screen_one_way(x);
-  else if (!not_for_us(x)) call_uncounted_handler(x);
+  if (is_exit_notice || ((is_holding() || pushes_back()) && x->type->kind == node_kind::credit))
+    return screen_one_way(x);
+  if (not_for_us(x)) return;
+  if (!is_hashed_notice(*x)) return call_uncounted_handler(x);
+  running_message message = identity_of(*x);
+  const std::optional<error> why = refusal_by_screen(*this, message);
+  if (!why) return call_admitted_handler(x, message);
+  // It may wait until a release, so it must hold up neither other messages nor a move.
+  held().notices.push_back(x);
+  warn_once_a_minute(*this, held().next_delay_warning, "a notice waits for the end of a quarantine",
+                     *message.event, *why);
+  note_held();
 }
 
 void cell::screen_one_way(node* x) {
@@ -122,7 +126,7 @@ void cell::screen_one_way(node* x) {
     const std::optional<error> why = refusal_by_screen(*this, message);
     if (!why) return call_admitted_handler(x, message);
     if (!may_wait) return refuse_screened(*this, x, *why);
-    if (is_dropped(*x, *why)) return drop_refused(x, *why);
+    if (is_final_refusal(*why)) return drop_refused(x, *why);
     warn_once_a_minute(*this, held().next_delay_warning,
                        "one-way messages wait for the end of a quarantine", *message.event, *why);
   }
@@ -166,8 +170,9 @@ void cell::note_held() {
   else if (!work.is_busy) expect(work.keeps_busy, 0);
   work.is_busy = is_busy;
 
-  if ((messages == 0 && work.timers_since == 0) || work.recheck_at != 0) return;
-  const auto count = static_cast<tick>(messages + work.timers.size());
+  if ((messages == 0 && work.timers_since == 0 && work.notices.empty()) || work.recheck_at != 0)
+    return;
+  const auto count = static_cast<tick>(messages + work.timers.size() + work.notices.size());
   work.recheck_at = now() + shortest_interval_ms + count / checks_per_ms;
   want_wake(work.recheck_at);
 }
@@ -176,6 +181,10 @@ void cell::recheck_held() {
   held_work& work = held();
   work.recheck_at = 0;
   if (work.timers.empty()) work.timers_since = 0;
+  for (node* const x : std::exchange(work.notices, {})) {
+    x->next = nullptr;
+    handle_later(x);
+  }
   note_held();
   work.rechecked_timers.clear();
   for (const timer_key key : std::exchange(work.timers, {})) {
@@ -206,7 +215,7 @@ void cell::handle_held(std::uint32_t list) {
     if (is_postponed(x)) return verdict::runs;  // it is screened when it is released
     message = identity_of(x);
     why = refusal_by_screen(*this, message);
-    return !why ? verdict::runs : is_dropped(x, *why) ? verdict::is_dropped : verdict::waits;
+    return !why ? verdict::runs : is_final_refusal(*why) ? verdict::is_dropped : verdict::waits;
   });
   const bool drops_oldest = policy_ == overflow::drop_oldest;
   while (!next.message && messages.is_over_limit())
@@ -226,6 +235,7 @@ void cell::handle_held(std::uint32_t list) {
 void cell::return_held() noexcept {
   screening_.fetch_and(static_cast<std::uint8_t>(~(holds | holds_many)), std::memory_order_relaxed);
   const std::unique_ptr<held_work> work = std::move(extras_->held);
+  for (node* const x : work->notices) destroy(x);
   for (held_messages& messages : work->lists)
     while (!messages.empty()) handle_first(messages.take_newest());
 }

@@ -109,6 +109,7 @@ struct held_work {
   std::array<held_messages, 2> lists;
   std::array<bool, 2> has_turn{};  ///< by list: its `timer_node` is in the mailbox
   std::vector<timer_key> timers;  ///< they count as fired, so they can still be cancelled
+  std::vector<node*> notices;  ///< those with a hash, which belong to this incarnation
   std::set<std::pair<std::uint32_t, std::uint32_t>> rechecked_timers;  ///< at the last check
   tick timers_since = 0;  ///< when the newest of them was first refused; zero: none was
   waiting keeps_busy;  ///< pending while `is_busy`, so that no group removes the actor

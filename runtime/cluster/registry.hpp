@@ -96,7 +96,7 @@ class registry final : public actor<detail::entry_update<E>> {
       added.push_back(detail::typed_entries<E>::listed(std::move(each.value)));
       added.back().value->first_id = each.first_id;
       added.back().value->id = each.id;
-      added.back().value->refs = each.refs;
+      added.back().lacks_refs = each.lacks_refs;
     }
     return receiver_.receive(update.head, std::move(added));
   }

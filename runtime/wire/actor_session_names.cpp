@@ -72,7 +72,13 @@ cell_ptr actor_session::exported(std::uint32_t handle) const {
 
 void actor_session::write(writer& to, cell* x) { put_ref(to, *x, 0); }
 
-cell_ptr actor_session::read(reader& from) { return get_ref(from, ref_use::program); }
+thread_local constinit std::uint64_t actor_session::unresolved_refs = 0;
+
+cell_ptr actor_session::read(reader& from) {
+  cell_ptr found = get_ref(from, ref_use::program);
+  if (!found) ++unresolved_refs;
+  return found;
+}
 
 cell_ptr actor_session::get_ref(reader& from, ref_use use) {
   std::size_t appended = 0;

@@ -28,6 +28,9 @@ namespace coppice::wire {
 /// One session with one peer, as actors see it. Lives until its last request is answered.
 class actor_session final : public detail::ref_port {
  public:
+  /// How many refs in events this thread has had to decode as empty.
+  static thread_local constinit std::uint64_t unresolved_refs;
+
   actor_session(counterpart& with, std::shared_ptr<outlet> to, std::uint32_t number,
                 bool takes_traces, bool takes_runs, bool knows_kinds);
 

@@ -21,12 +21,10 @@ struct returned_events {
   returned_events(const returned_events&) = delete;
   returned_events& operator=(const returned_events&) = delete;
   ~returned_events() {
-    while (node* const x = pop()) discard(x, dead_letter_reason::stopped, *actor);
-  }
-  node* pop() noexcept {
-    node* const x = first;
-    if (x) first = std::exchange(x->next, nullptr);
-    return x;
+    while (node* const x = first) {
+      first = std::exchange(x->next, nullptr);
+      discard(x, dead_letter_reason::stopped, *actor);
+    }
   }
 
   const cell_ptr actor;
@@ -84,15 +82,11 @@ bool keyed_group::departures::has_passed_on_events(const entry& e, departure& d)
   if (d.passed_on) return d.passed_on->expired();
   auto events = std::make_shared<returned_events>(*e.actor);
   d.passed_on = events;
-  incarnation_ref::post_to_address(*e.actor,
-                                   [events = std::move(events), key = *e.key, &group = group_,
-                                    to = incarnation_ref{*group_.cell_}]() noexcept {
-                                     events->first = events->actor->take_named_events();
-                                     to.post([events, key, &group] {
-                                       while (node* const x = events->pop())
-                                         group.router_->take_event(std::string{key}, x);
-                                     });
-                                   });
+  incarnation_ref::post_to_address(*e.actor, [events = std::move(events), &group = group_,
+                                              to = incarnation_ref{*group_.cell_}]() noexcept {
+    events->first = events->actor->take_named_events();
+    to.post([events, &group] { group.router_->pass_on(std::exchange(events->first, nullptr)); });
+  });
   return false;
 }
 

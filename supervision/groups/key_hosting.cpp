@@ -44,7 +44,28 @@ void keyed_group::router::accept(std::string&& key, node* x) {
     refuse(static_cast<request*>(x), errc::moved,
            leaving_ ? "the node is being drained" : "the key has moved to another node");
   } else {
-    take_event(std::move(key), x);
+    // It may come from this node's own senders, by way of a singleton that could not start.
+    take_event(std::move(key), x, group_.limits_.alone);
+  }
+}
+
+/// This precedes the release, so the next host has the messages before their senders' newer ones.
+void keyed_group::router::pass_on(node* first) {
+  const auto next = rules().owner_of(singleton_key, now());
+  const bool has_next = next && *next != placement::here;
+  while (node* const x = first) {
+    first = std::exchange(x->next, nullptr);
+    if (has_next) forward_event(singleton_key, x, *next);
+    else take_event(std::string{singleton_key}, x, true);
+  }
+  if (!has_next) return;
+  for (auto at = waiting_.begin(); at != waiting_.end();) {
+    const auto each = at++;
+    if (!each->second.event) continue;
+    forward_event(singleton_key, each->second.event, *next);
+    --each->second.call->waiting();
+    held_reserve_.settle(--held_events_, max_held_events);
+    waiting_.erase(each);
   }
 }
 
@@ -53,7 +74,9 @@ bool keyed_group::router::accepts(const std::string& key, const node& x) {
   // A partition that runs beside its owner would lose most conflicts, and then the message.
   if (!is_request && group_.limits_.always > 0 && !group_.limits_.alone)
     return rules().knows_hosts() && !rules().is_foreign(key, now());
-  if (spares_singleton()) return false;
+  if (const auto own = spares_singleton() ? group_.all_.find(key) : group_.all_.end();
+      own != group_.all_.end() && !is_callback(x, *own->second.actor))
+    return false;
   const call_mark* const mark = is_request ? static_cast<const request&>(x).mark() : nullptr;
   if (mark && mark->is_offer)
     return departures_.contains(key) ? departures_.accepts_late_request(key, x) : has_actor(key);
@@ -76,12 +99,9 @@ bool keyed_group::router::accepts(const std::string& key, const node& x) {
 }
 
 /// A singleton whose subtree cannot start would pass its messages on to actors that never run. They
-/// wait instead until the subtree has started, here or on another node.
+/// wait for its move instead.
 bool keyed_group::router::spares_singleton() const {
-  if (!singleton_.has_failed_subtree() || !rules().has_successor()) return false;
-  const auto found = group_.all_.find(singleton_key);
-  return found == group_.all_.end() || !group_.supervises(found->second) ||
-         !group_.is_parked(found->second.index);
+  return singleton_.expects_move(now()) && rules().has_successor();
 }
 
 bool keyed_group::router::has_actor(const std::string& key) const {
@@ -222,11 +242,16 @@ void keyed_group::router::review_singleton() {
   const auto found = group_.all_.find(singleton_key);
   if (found != group_.all_.end()) {
     if (found->second.leaving) rules().on_release_required(now());
+    else report_start(singleton_.on_time(now()));
     return;
   }
+  singleton_.on_left();
   if (!serves(singleton_key)) rules().on_released(now());
   placed_.publish();
-  if (serves(singleton_key)) group_.start_always_on();
+  if (!serves(singleton_key)) return;
+  singleton_.on_attempt(now());
+  if (singleton_.expects_move(now())) schedule_scan(singleton_progress::move_ms);
+  group_.start_always_on();
 }
 
 bool keyed_group::router::lets_depart(const std::string& key) {
@@ -281,7 +306,6 @@ void keyed_group::router::tell_if_empty() {
 }
 
 void keyed_group::router::follow_singleton_start(const control_node& report, bool is_leaving) {
-  using enum singleton_progress::outcome;
   const auto* const news = report.type == &subtree_news::type_record
                                ? static_cast<const subtree_news*>(&report)
                                : nullptr;
@@ -289,13 +313,19 @@ void keyed_group::router::follow_singleton_start(const control_node& report, boo
   const auto start =
       news ? singleton_.on_subtree(news->number, news->now, rules().has_given_way(), now())
            : singleton_.on_report(report.report, is_exhausted, now());
-  if (!registry_ || is_leaving || start == open) return;
+  if (is_leaving || start == singleton_progress::outcome::open) return;
+  report_start(start);
+  if (singleton_.expects_move(now())) schedule_scan(singleton_progress::move_ms);
+  if (!waiting_.empty()) serve();
+}
+
+void keyed_group::router::report_start(singleton_progress::outcome start) {
+  using enum singleton_progress::outcome;
+  if (!registry_ || start == open) return;
   registry_->send(new event_node<singleton_start>(
       {detail_ref::make<group_ref>(group_.cell_), start == failed}));
-  if (start != started) return;
-  if (context_.nodes > 1 && listens(*group_.cell_, log_level::info))
+  if (start == started && context_.nodes > 1 && listens(*group_.cell_, log_level::info))
     log(*group_.cell_, log_level::info, "the singleton has started on this node", {});
-  serve();
 }
 
 }  // namespace coppice::detail

@@ -113,7 +113,7 @@ placement::destination keyed_group::router::route_of(const std::string& key) {
   return is_local && spares_singleton() ? placement::destination{route_kind::moving} : to;
 }
 
-void keyed_group::router::take_event(std::string&& key, node* x) {
+void keyed_group::router::take_event(std::string&& key, node* x, bool is_older) {
   // A durable actor's requests can wait for a whole partition, so one-way messages overtake them.
   const bool may_queue = durable_ ? held_events_ > 0 : !waiting_.empty();
   if ((!may_queue || !pending_->is_waiting(key)) && !offered_.contains(key))

@@ -50,8 +50,9 @@ class keyed_group::router final : placement_shell::owner {
   /// `report`: one of the singleton itself, or a `subtree_news`.
   void follow_singleton_start(const control_node& report, bool is_leaving);
   bool has_failed_to_start() const noexcept { return singleton_.has_failed(); }
-  /// Routes a one-way message that has not come from another node, or that may not stay here.
-  void take_event(std::string&& key, node* x);
+  /// Sends the one-way messages of a singleton that could not start to the next host: the list
+  /// from its mailbox, and then those that wait here.
+  void pass_on(node* first);
 
  private:
   /// A request, or a one-way message that uses `call` only for its key.
@@ -73,6 +74,8 @@ class keyed_group::router final : placement_shell::owner {
 
   /// Like `placement::route`, unless `spares_singleton`.
   placement::destination route_of(const std::string& key);
+  /// `is_older`: than the messages that wait here.
+  void take_event(std::string&& key, node* x, bool is_older = false);
   void take_request(std::string&& key, request* x);
   bool send(routed_request& x);
   bool forward(routed_request& x, std::uint32_t to, bool is_offer = false);
@@ -92,6 +95,7 @@ class keyed_group::router final : placement_shell::owner {
   void accept(std::string&& key, node* x);
   bool accepts(const std::string& key, const node& x);
   bool spares_singleton() const;
+  void report_start(singleton_progress::outcome start);
   bool has_actor(const std::string& key) const;
   void note_forwarded(const std::string& key, node& x);
   void review();
@@ -118,6 +122,7 @@ class keyed_group::router final : placement_shell::owner {
   tick drained_at_ = 0;
   bool told_empty_ = false, is_singleton_departing_ = false;
   std::uint64_t order_ = 0;  ///< of the last message that was held or tracked
+  std::uint32_t older_order_ = 0;  ///< the same for those that go ahead of all others
   std::map<std::uint64_t, waiting_message> waiting_;  ///< by order
   /// By key, the last request that was offered to an old actor. It may still be refused.
   std::map<std::string, std::weak_ptr<pending_ask>> offered_;

@@ -9,35 +9,46 @@
 
 namespace coppice::detail {
 
-/// Decides whether a singleton's start has succeeded or failed. It has succeeded when the singleton
-/// runs, and so do the subtrees that it has spawned during its start. Pure.
+/// Decides whether a singleton's start on this node has succeeded or failed. It has succeeded when
+/// the singleton runs, and so do the subtrees that it has spawned during its start. Pure.
 class singleton_progress {
  public:
   enum class outcome : std::uint8_t { open, started, failed };
   /// If its subtrees give up twice within this time, they cannot run here.
   static constexpr tick relapse_ms = 10'000;
+  /// After a subtree's first failure, the singleton gets this long to move to another node.
+  static constexpr tick move_ms = 4'000;
 
+  /// The singleton has no actor on this node any more.
+  void on_left() noexcept;
+  /// This node starts one. If its last tree has failed, messages wait until the new one runs.
+  void on_attempt(tick now) noexcept {
+    if (is_suspect_) moves_until_ = now + move_ms;
+  }
   /// `is_exhausted`: the reason of an end.
   outcome on_report(report_kind kind, bool is_exhausted, tick now);
   /// `has_given_way`: this node has done so before. It then accepts a tree that lacks actors with a
   /// backoff, because their cause is probably the same on all nodes.
   outcome on_subtree(std::uint64_t number, subtree_news::stage reached, bool has_given_way,
                      tick now);
+  /// A tree that runs, and has found no other node in time, stays here.
+  outcome on_time(tick now);
 
   /// Whether the last start that has ended was a failure.
-  bool has_failed() const noexcept { return culprit_ != culprit::none; }
-  bool has_failed_subtree() const noexcept { return culprit_ == culprit::subtree; }
+  bool has_failed() const noexcept { return has_failed_; }
+  /// Whether messages should wait for a move. That must end, because the tree's start may depend on
+  /// one of them.
+  bool expects_move(tick now) const noexcept { return moves_until_ && now < *moves_until_; }
 
  private:
-  enum class culprit : std::uint8_t { none, singleton, subtree };
-
-  outcome fail(culprit cause) noexcept;
+  outcome fail_for_subtree(tick now) noexcept;
   outcome check_start(tick now) noexcept;
 
-  bool is_running_ = false, has_subtree_ = false;
-  culprit culprit_ = culprit::none;
+  bool is_running_ = false, has_failed_ = false;
+  bool is_suspect_ = false;  ///< a subtree has failed, and no start has succeeded since
+  bool has_subtree_ended_ = false;  ///< in this incarnation
   std::set<std::uint64_t> awaited_, missing_;
-  std::optional<tick> exhausted_at_;
+  std::optional<tick> exhausted_at_, moves_until_;
   tick distrusted_until_ = 0;  ///< after a relapse, a start proves nothing
 };
 

@@ -24,6 +24,12 @@ void end_subtree_of(const cell& child, const exit_reason& why) {
   if (const supervisor_place* const place = place_of_supervisor(child)) place->book->end_all(why);
 }
 
+subtree_news::stage stage_of(report_kind kind, const exit_reason& why) noexcept {
+  using enum subtree_news::stage;
+  if (kind == report_kind::start_failed) return failed;
+  return why.what() == exit_reason::kind::exhausted ? gave_up : settled;
+}
+
 }  // namespace
 
 owned_children::generation::generation(const supervisor_spec& spec, std::uint64_t chance)
@@ -189,9 +195,7 @@ bool owned_children::end_children(bool kills) noexcept {
 bool owned_children::on_report(cell& child, report_kind kind, exit_reason why) noexcept {
   if (child.index() == no_child) return false;  // the agent, or a successor that has not started
   if (!child.ends_with_incarnation() && place_of_supervisor(child))
-    subtree_news::tell_group_of(owner_, child,
-                                kind == report_kind::start_failed ? subtree_news::stage::failed
-                                                                  : subtree_news::stage::settled);
+    subtree_news::tell_group_of(owner_, child, stage_of(kind, why));
   const bool is_routine = kind == report_kind::started ||
                           (kind == report_kind::ended && child.ends_with_incarnation() &&
                            why.what() == exit_reason::kind::normal);

@@ -15,6 +15,7 @@ struct subtree_news final : control_node {
     awaited,  ///< a subtree's supervisor is about to start
     failed,  ///< it could not
     missing,  ///< an actor in it has a backoff, and could not start
+    gave_up,  ///< the supervisor has run, and has exhausted its restarts
     settled,  ///< either has started, or is gone
   };
 

@@ -146,7 +146,7 @@ TEST_CASE("an update stays within its size, and a removal of many entries takes 
   c.settle();
   for (std::size_t i = 0; i < 3 * entry_sync::sweep_step; ++i) c.add();
   const untyped_update first = c.next().value();
-  CHECK(first.added.size() == 1'000 / 22);
+  CHECK(first.added.size() == 1'000 / 20);
   c.lose(first);
   c.settle();
   c.reader.sync.on_status(0, opinion::left, 1);

@@ -20,6 +20,7 @@ struct level_2 {
   std::string tank;
   int percent = 0;
   std::string unit = "default";
+  ref<> gauge{};
   static constexpr auto key = &level_2::tank;
 };
 struct level_3 {
@@ -255,7 +256,9 @@ TEST_CASE("a rule must allow the entry's name and the registry's path, and no ad
 TEST_CASE("builds may append a field to an entry, and a build that differs otherwise is reported") {
   mixed_builds s;
   s.in(0, s.at[0].first, [&s](agent& a) { register_entry(a, s.first, {"t", 1}); }).value();
-  s.in(1, s.at[1].first, [&s](agent& a) { register_entry(a, s.second, {"t", 2, "l"}); }).value();
+  s.in(1, s.at[1].first, [&s](agent& a) {
+     register_entry(a, s.second, {"t", 2, "l", s.at[1].first});
+   }).value();
   s.run.advance(3s);
   CHECK(find_entries(s.first, "t").at(1).value.percent == 2);
   CHECK(find_entries(s.second, "t").at(0).value.unit == "default");
@@ -341,9 +344,9 @@ TEST_CASE("an update and its reply keep their bytes") {
   };
   using update = detail::entry_update<online>;
   CHECK(update::name == "chat.online entries");
-  CHECK(hex_of(update{{"a", 1, 2, 3, true, false, {4}}, {{5, 6, 7, {"r", "u"}}}}) ==
+  CHECK(hex_of(update{{"a", 1, 2, 3, true, false, {4}}, {{5, 6, false, {"r", "u"}}}}) ==
         "9297a161010203c3c29104"
-        "919405060792a172a175");
+        "91940506c292a172a175");
   using enum detail::update_outcome;
   CHECK(hex_of(std::vector<detail::update_reply>{{applied, {8}}, {later}, {send_all}, {full}}) ==
         "9492009108920190920290920390");
@@ -353,8 +356,10 @@ TEST_CASE("an entry that crashes a follower's process is quarantined until its r
   registry_site s;
   int crashes = 0;
   std::size_t listed = 0;
+  ref<> fragile;
   s.more = [&](children& top, site_refs& own, std::size_t node) {
-    if (node == 0) top.add<fragile_follower>("fragile", own.people, &s.run, &crashes, &listed);
+    if (node == 0)
+      fragile = top.add<fragile_follower>("fragile", own.people, &s.run, &crashes, &listed);
   };
   s.start();
   s.enter(1, "poison");
@@ -367,6 +372,8 @@ TEST_CASE("an entry that crashes a follower's process is quarantined until its r
   s.enter(2, "cy");
   s.run.advance(1s);
   CHECK(s.follow(0).users_in("hall").size() == 2);
+  const detail::cell& follower = *detail_ref::get(fragile);
+  CHECK(follower.waits() == 0);  // nothing keeps it from moving or being passivated
   s.run.run_on(0, [](testing::simulated_node& n) { n.release_quarantine(); });
   s.run.advance(2s);
   CHECK(listed == 2);

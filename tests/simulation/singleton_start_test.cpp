@@ -21,6 +21,7 @@ struct machines {
   }
   std::size_t working;
   int attempts = 0, nudges = 0;
+  std::array<int, 3> last_from{};  ///< by node
 };
 struct location {
   std::size_t node = 0;
@@ -31,6 +32,8 @@ struct locate {
 };
 struct nudge {
   static constexpr std::string_view name = "test.nudge";
+  std::size_t from = 0;
+  int number = 0;
 };
 template <class Base>
 class driver : public Base {
@@ -38,7 +41,10 @@ class driver : public Base {
   driver(machines* all, std::size_t node) : all_(all), node_(node) {}
   void started() { all_->start_on(node_); }
   location on(const locate&) { return {node_}; }
-  void on(const nudge&) { ++all_->nudges; }
+  void on(const nudge& n) {
+    ++all_->nudges;
+    CHECK(std::exchange(all_->last_from.at(n.from), n.number) < n.number);
+  }
 
  private:
   machines* all_;
@@ -146,13 +152,14 @@ TEST_CASE("a singleton also moves on if a subtree that it spawns at its start ca
   }
 }
 
-TEST_CASE("a preferred node that cannot start a singleton loses none of its messages") {
+TEST_CASE("a preferred node that cannot start a singleton passes on its messages in order") {
   const auto rank_of = [](std::size_t node) {
     return group_spec{.id = "driver", .rank = static_cast<std::uint32_t>(node)};
   };
   workshop::builder build = [&](children& top, machines* all, std::size_t node) {
     return top.single<driver<actor<locate, nudge>>>(rank_of(node), all, node);
   };
+  int may_lose = 0;
   SUBCASE("a plain one") {}
   SUBCASE("a durable one") {
     build = [&](children& top, machines* all, std::size_t node) {
@@ -160,6 +167,7 @@ TEST_CASE("a preferred node that cannot start a singleton loses none of its mess
     };
   }
   SUBCASE("one whose subtree fails at once") {
+    may_lose = 3;  // what it has handled before the first failure is in the tree's mailboxes
     build = [&](children& top, machines* all, std::size_t node) {
       return top.single<tree_driver>(rank_of(node), all, node);
     };
@@ -169,19 +177,24 @@ TEST_CASE("a preferred node that cannot start a singleton loses none of its mess
   w.l.run.shut_down(0);
   w.l.run.advance(10s);
   w.l.run.start(0);
+  w.l.run.advance(500ms);
   const int attempts = w.all.attempts;
   std::vector<testing::executor::question<locate>> asked;
-  for (int i = 0; i < 100; ++i) {
-    w.l.run.run_on(2, [&](testing::simulated_node& n) {
-      asked.push_back(n.run().begin_ask(w.refs[2], locate{}, 1min));
-      n.run().send(w.refs[2], nudge{});
-    });
-    w.l.run.advance(100ms);
+  for (int i = 0; i < 200; ++i) {
+    for (std::size_t from = 0; from < 3; ++from)
+      w.l.run.run_on(from, [&](testing::simulated_node& n) {
+        asked.push_back(n.run().begin_ask(w.refs[from], locate{}, 1min));
+        n.run().send(w.refs[from], nudge{from, i + 1});
+      });
+    w.l.run.advance(30ms);
   }
   w.l.run.advance(10s);
   CHECK(w.all.attempts > attempts + 2);
-  CHECK(w.all.nudges == 100);
-  for (auto& each : asked) CHECK(each.take().value().node == 1);
+  CHECK(w.all.nudges >= 600 - may_lose);
+  int answered = 0;
+  for (auto& each : asked)
+    if (const auto reply = each.take(); reply && reply->node == 1) ++answered;
+  CHECK(answered >= 600 - may_lose);
 }
 
 TEST_CASE("a singleton moves on if its tree starts, but an actor of it never does") {

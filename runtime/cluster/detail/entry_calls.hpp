@@ -60,8 +60,21 @@ struct listed_as final : listed_value {
 template <class E>
 struct sent_entry {
   std::uint64_t first_id = 0, id = 0;
-  std::uint32_t refs = 0;
+  bool lacks_refs = false;  ///< set by the receiver's decoder
   E value{};
+};
+
+/// How many refs this thread has decoded as empty, because it could not resolve them.
+std::uint64_t unresolved_refs() noexcept;
+
+template <class E>
+struct wire<sent_entry<E>, wire_kind::aggregate> : wire_struct<sent_entry<E>> {
+  static bool get(reader& r, sent_entry<E>& x) {
+    const std::uint64_t before = unresolved_refs();
+    const bool is_read = wire_struct<sent_entry<E>>::get(r, x);
+    x.lacks_refs = unresolved_refs() != before;
+    return is_read;
+  }
 };
 
 template <class E>
@@ -90,7 +103,7 @@ void ask_for_update(cell& from, cell* to, untyped_update&& sent, std::int64_t ms
   entry_update<E> update{std::move(sent.head), {}};
   update.added.reserve(sent.added.size());
   for (const listed_ptr& x : sent.added)
-    update.added.push_back({x->first_id, x->id, x->refs, listed_as<E>::in(*x)});
+    update.added.push_back({x->first_id, x->id, false, listed_as<E>::in(*x)});
   detail_asked::make<entry_update<E>>(from, to, std::move(update), ms).then(std::move(then));
 }
 

@@ -33,7 +33,6 @@ struct listed_value {
   std::uint64_t first_id = 0;  ///< the oldest id among this value and those that it has replaced
   std::uint32_t bytes = 0;  ///< of memory
   std::uint32_t encoded_bytes = 0;  ///< only of this node's own values
-  std::uint32_t refs = 0;  ///< that were not empty on its own node
   std::atomic<std::size_t>* counted_in = nullptr;
 };
 using listed_ptr = std::shared_ptr<listed_value>;

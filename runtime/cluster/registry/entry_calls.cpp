@@ -109,7 +109,6 @@ result<void> own_entries::add(entry_list& in, keyed_value added) {
                                     " bytes; this one has " + std::to_string(encoded_bytes) +
                                     ": register a ref, and ask its actor for the rest"};
   added.value->encoded_bytes = static_cast<std::uint32_t>(encoded_bytes);
-  added.value->refs = static_cast<std::uint32_t>(survey.addresses.size());
   const auto [own, is_new] = entries_.try_emplace({&in, added.key});
   result<void> outcome =
       entries_.size() <= max_actor_entries

@@ -9,7 +9,7 @@
 #include <coppice/runtime/cluster/detail/entry_calls.hpp>
 #include <coppice/runtime/cluster/local_cluster_private.hpp>
 #include <coppice/runtime/cluster/registry/entry_lists_private.hpp>
-#include <coppice/runtime/cluster/registry/value_survey_private.hpp>
+#include <coppice/runtime/wire/actor_session_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
@@ -137,7 +137,7 @@ class entry_messenger final
                             const result<update_reply>& reply) { finish(of, peer, number, reply); };
     try {
       cell_ptr& to = of.peers[peer].registry;
-      if (!to || to->state() == cell_state::ended) to = registry_on(of.list->peer(peer), *of.list);
+      if (!to) to = registry_on(of.list->peer(peer), *of.list);
       of.list->type.ask(*cell_, to.get(), std::move(update), update_timeout_ms, on_end);
     } catch (const std::exception& e) {  // no address is left, or a value's copy has failed
       on_end(error{errc::failed, e.what()});
@@ -177,6 +177,8 @@ class entry_messenger final
 
 }  // namespace
 
+std::uint64_t unresolved_refs() noexcept { return coppice::wire::actor_session::unresolved_refs; }
+
 entry_receiver::entry_receiver(const actor_base& owner, const entry_type& type)
     : list_(open_entry_list(&cell_of::get(owner), type)) {
   cell& here = cell_of::get(owner);
@@ -205,11 +207,7 @@ update_reply entry_receiver::receive(const update_head& head,
                                      std::vector<keyed_value> added) const {
   const std::size_t overhead =
       entry_list::record_bytes + (list_->has_refs ? entry_list::proxy_bytes : 0);
-  for (keyed_value& each : added) {
-    list_->count(*each.value, overhead + each.key.size());
-    each.lacks_refs = each.value->refs > 0 && list_->has_refs &&
-                      value_survey{list_->type, *each.value}.addresses.size() < each.value->refs;
-  }
+  for (const keyed_value& each : added) list_->count(*each.value, overhead + each.key.size());
   const bool has_room = added.empty() || list_->all.make_room(0, entry_memory::use::peers_entries);
   return entry_list::access{*list_}.sync.receive(head, added, has_room);
 }

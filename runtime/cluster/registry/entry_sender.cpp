@@ -82,7 +82,7 @@ void entry_sender::add_changes(untyped_update& to, in_flight& sent, tick now) co
 
 /// False: the update is full.
 bool entry_sender::append(untyped_update& to, std::size_t& bytes, const listed_ptr& value) const {
-  bytes += value->encoded_bytes + 2 * encoded_id_bytes + 4;
+  bytes += value->encoded_bytes + 2 * encoded_id_bytes + 2;
   const std::size_t count = to.head.removed.size() + to.added.size();
   if (count >= changes_ || (count > 0 && bytes > max_bytes_)) return false;
   to.added.push_back(value);
