@@ -125,10 +125,11 @@ void keyed_group::router::take_event(std::string&& key, node* x, bool is_older) 
       (held_events_ >= max_held_events && !held_reserve_.admits(*group_.cell_->home().reserve, *x)))
     return discard(x, dead_letter_reason::overflow, *group_.cell_);
   waiting_message held{{}, x, now(), budget_.take(weight_of(*x))};
-  held.call = std::make_shared<pending_ask>(pending_, std::move(key), ++order_, context_.node);
+  const std::uint64_t order = is_older ? ++older_order_ : ++order_;
+  held.call = std::make_shared<pending_ask>(pending_, std::move(key), order, context_.node);
   ++held.call->waiting();
   ++held_events_;
-  waiting_.emplace(order_, std::move(held));
+  waiting_.emplace(order, std::move(held));
   set_alarm();
 }
 
@@ -170,9 +171,10 @@ bool keyed_group::router::send(routed_request& x) {
   const placement::destination to = route_of(key);
   if (to.what != route_kind::send) return false;
   if (to.node == placement::here) return hold_ == group_hold::none && forward(x, to.node);
-  // Without a hand-over, the old actor may still have earlier messages of the same sender.
+  // Without a hand-over, the old actor may still have earlier messages of the same sender. A
+  // substitute that only other nodes keep busy has none, and may never become idle.
   if (context_.rules.one_place_at_a_time && !rules().hands_over() && !group_.limits_.alone &&
-      group_.is_busy(key)) {
+      group_.is_busy(key, durable_)) {
     awaits_reply_ = true;
     return false;
   }

@@ -132,6 +132,7 @@ void keyed_group::serve(std::string&& key, node* x) {
       by_age_.splice(by_age_.end(), by_age_, e->place);
     }
     e->used_at = e->asked_at;
+    if (x->type->kind != node_kind::request) e->has_had_events = true;
     if (!e->leaving || is_callback(*x, *e->actor)) give(*e, x);
     else buffer(*e, x);
   } else {
@@ -172,7 +173,7 @@ bool keyed_group::is_stalled(const std::string& key) const {
 /// leave no room for the keys of the other shards.
 bool keyed_group::admit_stalled(const std::string& key) {
   if (limits_.always > 0 || all_.contains(key)) return true;
-  while (!stalled_.empty() && !(is_busy(stalled_.front()) && is_stalled(stalled_.front())))
+  while (!stalled_.empty() && !(is_busy(stalled_.front(), false) && is_stalled(stalled_.front())))
     stalled_.pop_front();
   const std::size_t quarter = limits_.most / 4;
   if (stalled_.size() > quarter && all_.size() + quarter >= limits_.most) return false;
@@ -389,9 +390,10 @@ void keyed_group::set_alarm() {
   cell_->expect(alarm_, by_age_.front()->asked_at + limits_.idle.count() + 1);
 }
 
-bool keyed_group::is_busy(const std::string& key) const {
+bool keyed_group::is_busy(const std::string& key, bool only_events) const {
   const auto found = all_.find(key);
-  return found != all_.end() && !has_ended(found->second) && !is_itself_idle(found->second);
+  return found != all_.end() && (!only_events || found->second.has_had_events) &&
+         !has_ended(found->second) && !is_itself_idle(found->second);
 }
 
 /// An actor that is waiting for its restart is removed at once, without a report.

@@ -142,12 +142,8 @@ TEST_CASE("both owners of a busy partition progress") {
     }
     return c.longest_wait(to_queue);
   };
-  // Chance decides each conflict, so the longest wait varies widely between seeds.
-  std::set<decltype(longest_wait(true, 1))> waits;
-  for (std::uint64_t seed = 1; seed <= 15; ++seed) waits.insert(longest_wait(true, seed));
-  CHECK(*waits.begin() <= 1500ms);
-  CHECK(*waits.rbegin() < 5s);
-  CHECK(longest_wait(false, 1) > 5s);
+  for (std::uint64_t seed = 1; seed <= 8; ++seed) CHECK(longest_wait(true, seed) <= 1500ms);
+  CHECK(longest_wait(false, 1) > 3s);
 }
 
 TEST_CASE("an owner delivers what another node has enqueued in its partition") {

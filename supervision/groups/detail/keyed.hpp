@@ -146,6 +146,7 @@ class keyed_group : public supervisor {
     tick used_at = 0;  ///< when it last got a message
     tick replies_due = 0;  ///< the latest deadline of the requests that it was given
     bool leaving = false;  ///< it is being passivated
+    bool has_had_events = false;  ///< one-way messages
     std::uint32_t buffered_kib = 0;
     std::vector<node*> buffered;  ///< events that arrived during passivation
     std::list<entry*>::iterator place;  ///< in `by_age_`
@@ -180,7 +181,8 @@ class keyed_group : public supervisor {
   void reclaim_memory();
   void on_alarm();
   void set_alarm();
-  bool is_busy(const std::string& key) const;
+  /// `only_events`: the router itself keeps track of the requests.
+  bool is_busy(const std::string& key, bool only_events) const;
   void start_always_on();
   bool start_if_served(std::string key);
   void send_reopen(std::string key);
