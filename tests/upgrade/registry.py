@@ -32,7 +32,7 @@ def roll(coppice: Path, old: Path, current: Path, stop_signal: signal.Signals) -
             eventually(cluster.check_ready)
             eventually(lambda: check_rosters(upgraded))
             for each in cluster.nodes:
-                problems = json.dumps(each.admin("/api/members")["problems"])
+                problems = json.dumps(each.admin("/api/members").get("problems", []))
                 require("registry" not in problems, f"{each.name} reports {problems}")
         cluster.stop()
 
