@@ -4,6 +4,7 @@
 #include <coppice/supervision/groups/key_router_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/supervision/groups/lease_news_private.hpp>
 

@@ -877,7 +877,7 @@ struct news {
 void mistake(actor<news>& member, const channel_ref<news>& all) { join(member, all, "1"); }
 
 #elif CASE == 97
-// expect only: take one value for each field
+// expect only: takes one value for each field
 struct news {
   static constexpr std::string_view name = "news";
   int desk;
