@@ -122,7 +122,8 @@ class keyed_group::router final : placement_shell::owner {
   tick drained_at_ = 0;
   bool told_empty_ = false, is_singleton_departing_ = false;
   std::uint64_t order_ = 0;  ///< of the last message that was held or tracked
-  std::uint32_t older_order_ = 0;  ///< the same for those that go ahead of all others
+  /// The same for those that go ahead of all others. `order_` begins above this type's range.
+  std::uint32_t older_order_ = 0;
   std::map<std::uint64_t, waiting_message> waiting_;  ///< by order
   /// By key, the last request that was offered to an old actor. It may still be refused.
   std::map<std::string, std::weak_ptr<pending_ask>> offered_;
