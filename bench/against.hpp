@@ -134,6 +134,13 @@ inline constexpr release_target release_targets[] = {
     {"0935fd14", "route_plain_500", 1.5},
     {"0935fd14", "route_durable", 1.25},
     {"0935fd14", "idle_cluster", 2.0},
+    // Release 0.7, for a redundant service and for waking idle actors.
+    {"2401b895", "increments_http_cluster", 1.3},
+    {"2401b895", "queued_http_cluster", 1.3},
+    {"2401b895", "increment_latency", 0.95},
+    {"2401b895", "increment_latency_cluster", 0.95},
+    {"2401b895", "big_one_worker", 1.4},
+    {"2401b895", "chameneos_one_worker", 1.4},
 };
 
 inline std::optional<double> target_against(const std::string& commit, const std::string& row) {

@@ -141,6 +141,28 @@ behavior branch(event_based_actor* self, const actor& parent, uint32_t n) {
 
 void fib(environment& env) { env.spawn(branch, env.spawn(adder<false>, env.results, 1U), fib_of); }
 
+// ---- skynet
+
+behavior subtree(event_based_actor* self, const actor& parent, uint32_t first, uint32_t leaves) {
+  if (leaves == 1) {
+    self->send(parent, int64_t{first});
+    return {};
+  }
+  const uint32_t each = leaves / skynet_fan_out;
+  for (uint32_t i = 0; i < skynet_fan_out; ++i)
+    self->spawn(subtree, actor{self}, first + i * each, each);
+  return {[=, sum = int64_t{0}, seen = 0U](int64_t part) mutable {
+    sum += part;
+    if (++seen < skynet_fan_out) return;
+    self->send(parent, sum);
+    self->quit();
+  }};
+}
+
+void skynet(environment& env) {
+  env.spawn(subtree, env.spawn(adder<false>, env.results, 1U), 0U, skynet_leaves);
+}
+
 // ---- chameneos
 
 behavior mall(event_based_actor* self) {
@@ -365,6 +387,7 @@ constexpr coppice::bench::row<environment&> rows[] = {
     {"philosophers", philosophers},
     {"banking", banking},
     {"nqueens", nqueens},
+    {"skynet", skynet},
     {"churn", create<long_lived, short_lived>},
     {"churn_control", create<0, short_lived>},
     {"gather", gather},

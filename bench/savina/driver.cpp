@@ -123,7 +123,7 @@ class driver {
     const other_build other{SAVINA_BUILD, options_.against};
     const std::string program = other.build_savina(fs::path{SAVINA_SOURCES}.parent_path());
     const strings known = split(output_of({program, "--list"}), '\n');
-    comparisons compared;
+    comparisons with_one, with_two;
     for (const savina_row& row : options_.rows) {
       const std::string name{row.name}, label = name + " on " + other.name();
       if (std::find(known.begin(), known.end(), name) == known.end()) {
@@ -131,17 +131,23 @@ class driver {
         continue;
       }
       std::cerr << "measuring " << name << "\n";
-      for (int round = 0; round < options_.rounds; ++round) {
-        turn t;
-        run_coppice(row, 2, t.before);
-        const outcome ran = run({program, name, "2"}, timeout);
-        if (has_losses(row, ran)) notes_.insert(label + ": lost messages");
-        else record(label, ran, ours, t.other);
-        run_coppice(row, 2, t.after);
-        compared.add(t);
-      }
+      for (int round = 0; round < options_.rounds; ++round)
+        for (const unsigned workers : {1U, 2U}) {
+          turn t;
+          run_coppice(row, workers, t.before);
+          const outcome ran = run({program, name, std::to_string(workers)}, timeout);
+          if (has_losses(row, ran)) notes_.insert(label + ": lost messages");
+          else record(label, ran, ours, t.other);
+          run_coppice(row, workers, t.after);
+          (workers == 1 ? with_one : with_two).add(t);
+        }
     }
-    print_comparisons(compared.all(), other.name());
+    std::vector<comparison> all = with_two.all();
+    for (comparison each : with_one.all()) {
+      each.name += "_one_worker";
+      all.push_back(each);
+    }
+    print_comparisons(all, other.name());
   }
 
   static bool has_losses(const savina_row& row, const outcome& ran) {

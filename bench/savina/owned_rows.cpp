@@ -44,11 +44,37 @@ class branch : public actor<fibonacci> {
   }
 };
 
-class fib_caller : public actor<go> {
+struct sum_leaves {
+  std::uint32_t first = 0, count = 0;
+  using reply = number;
+};
+
+class subtree : public actor<sum_leaves> {
  public:
-  explicit fib_caller(tally* results) : results_(results) {}
+  task<number> on(const sum_leaves& leaves) {
+    number sum{leaves.count == 1 ? leaves.first : 0};
+    if (leaves.count > 1) {
+      const std::uint32_t each = leaves.count / skynet_fan_out;
+      reply_set<number> replies{*this};
+      for (std::uint32_t i = 0; i < skynet_fan_out; ++i)
+        replies.ask(spawn_child<subtree>(*this, {}).value(),
+                    sum_leaves{leaves.first + i * each, each}, deadline);
+      auto waiting = replies.all();
+      const auto parts = co_await waiting;
+      for (const auto& part : parts) sum.value += part.value().value;
+    }
+    stop();
+    co_return sum;
+  }
+};
+
+/// Reports the reply of a new `Root` to `Request`.
+template <class Root, auto Request>
+class tree_caller : public actor<go> {
+ public:
+  explicit tree_caller(tally* results) : results_(results) {}
   task<> on(go) {
-    auto asked = ask(spawn_child<branch>(*this, {}).value(), fibonacci{fib_of}, deadline);
+    auto asked = ask(spawn_child<Root>(*this, {}).value(), Request, deadline);
     const auto sum = co_await asked;
     results_->report(sum.value().value);
   }
@@ -88,7 +114,12 @@ void build(children& c, environment env) {
 }  // namespace
 
 std::vector<coppice_row> owned_rows() {
-  return {{"create", build<creator>}, {"fib", build<fib_caller>}, {"banking", build<teller>}};
+  return {
+      {"create", build<creator>},
+      {"fib", build<tree_caller<branch, fibonacci{fib_of}>>},
+      {"banking", build<teller>},
+      {"skynet", build<tree_caller<subtree, sum_leaves{0, skynet_leaves}>>},
+  };
 }
 
 }  // namespace savina

@@ -33,6 +33,7 @@ inline constexpr savina_row savina_rows[] = {
     {.name = "philosophers", .in_suite = true},
     {.name = "banking", .in_suite = true},
     {.name = "nqueens", .in_suite = true},
+    {.name = "skynet"},
     {.name = "churn"},
     {.name = "churn_control"},
     {.name = "gather"},
@@ -127,9 +128,12 @@ class savina_results {
       add(row + ", lost messages", std::max(lost(row, 1), lost(row, 2)), at_most, 0);
     lines.push_back(
         {"ten rows, geometric mean against CAF", readable(geometric_mean(caf)), "", ""});
-    add("ten rows, geometric mean against OTP", geometric_mean(otp), at_least, 3);
+    add("ten rows, geometric mean against OTP", geometric_mean(otp), at_least, 3.5);
     add("create against OTP", ratio("create", otp), at_least, 1);
     add("fib against OTP", ratio("fib", otp), at_least, 1);
+    add("skynet against OTP", ratio("skynet", otp), at_least, 1.2);
+    for (const std::string row : {"chameneos", "philosophers"})
+      add(row + ", speed-up", speed_up(row), at_least, 0.9);
     add("churn, time relative to churn_control",
         quotient(time("churn", ours, 2), time("churn_control", ours, 2)), at_most, 2);
     add("gather, speed-up", speed_up("gather"), at_least, 1.4);

@@ -92,6 +92,7 @@ row(churn) ->
     end};
 row(churn_control) -> {100000, sum_below(100000), fun() -> jobs(100000) end};
 row(fib) -> {1, 75025, fun() -> report(fib(25)) end};
+row(skynet) -> {1, sum_below(1000000), fun() -> report(skynet(0, 1000000)) end};
 row(chameneos) ->
     {100, 400000, fun() ->
         Mall = spawn(fun() -> mall(200000, none) end),
@@ -161,6 +162,13 @@ fib(N) ->
     collect(2, 0).
 collect(0, Sum) -> Sum;
 collect(Left, Sum) -> receive N -> collect(Left - 1, Sum + N) end.
+
+skynet(First, 1) -> First;
+skynet(First, Leaves) ->
+    Parent = self(),
+    Each = Leaves div 10,
+    for(0, 10, fun(I) -> spawn(fun() -> Parent ! skynet(First + I * Each, Each) end) end),
+    collect(10, 0).
 
 mall(Left, Waiting) ->
     receive

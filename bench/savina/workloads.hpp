@@ -17,6 +17,7 @@ inline constexpr std::uint32_t counted = 1'000'000;
 inline constexpr std::uint32_t receivers = 60, messages_each = 10'000;
 inline constexpr std::uint32_t created = 40'000;
 inline constexpr std::uint32_t fib_of = 25;
+inline constexpr std::uint32_t skynet_leaves = 1'000'000, skynet_fan_out = 10;
 inline constexpr std::uint32_t creatures = 100, meetings = 200'000;
 inline constexpr std::uint32_t big_size = 120, big_pings = 20'000;
 inline constexpr std::uint32_t seats = 20, meals = 10'000;
@@ -46,6 +47,7 @@ inline constexpr workload workloads[] = {
     {"philosophers", seats, std::int64_t{seats} * meals},
     {"banking", accounts, 7'487'043'365},  // each balance times the index of its account
     {"nqueens", 1, 14'200},
+    {"skynet", 1, sum_below(skynet_leaves)},
     {"churn", short_lived, sum_below(short_lived)},
     {"gather", 1, 2 * sum_below(gathers)},
     {"audit", 1, sum_below(calls_each) * sessions},
