@@ -30,11 +30,22 @@ class group_commit {
     expected_ = waits ? callers - callers / 16 : 0;
     has_late_callers_ = !waits && callers >= min_callers_for_pause;
     deadline_ = ended + std::min((ended - began) / 2, longest_wait);
+    half_of_callers_ = callers / 2;
+    fill_deadline_ = ended + std::min(2 * (ended - began), longest_wait);
   }
 
   /// How much longer a transaction with this many changes should wait; zero: it should start.
   clock::duration time_to_wait(std::size_t changes, clock::time_point now) const noexcept {
     return changes < expected_ && now < deadline_ ? deadline_ - now : clock::duration::zero();
+  }
+
+  /// Where callers are in other processes, so that each transaction costs a round of messages: how
+  /// much longer it should wait for half of them. They then take turns in two large groups, one of
+  /// which works while the other is flushed. Independent callers at a steady rate hardly wait,
+  /// because as many arrive during a flush as it contains.
+  clock::duration time_to_fill(std::size_t changes, clock::time_point now) const noexcept {
+    return changes < half_of_callers_ && now < fill_deadline_ ? fill_deadline_ - now
+                                                              : clock::duration::zero();
   }
 
   /// Where each transaction costs much processor time: how long to sleep before the
@@ -47,8 +58,8 @@ class group_commit {
   static constexpr std::size_t min_callers_for_pause = 4;
 
   bool has_late_callers_ = false;
-  std::size_t expected_ = 0;
-  clock::time_point deadline_{};
+  std::size_t expected_ = 0, half_of_callers_ = 0;
+  clock::time_point deadline_{}, fill_deadline_{};
   unsigned failures_ = 0;  ///< consecutive waits after which callers were still missing
   unsigned since_wait_ = 0;  ///< transactions
 };

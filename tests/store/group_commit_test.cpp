@@ -59,3 +59,24 @@ TEST_CASE("a pause replaces the waits that keep failing, unless callers are few"
   rule.on_commit(2, 1, began, began + 400us);
   CHECK(rule.time_to_pause(began + 450us) == 0s);
 }
+
+TEST_CASE("a transaction waits for half of the callers, for twice the previous one's duration") {
+  group_commit rule;
+  for (unsigned i = 0; i <= group_commit::max_failures; ++i)
+    rule.on_commit(30, 10, began, began + 100us);
+
+  CHECK(rule.time_to_fill(19, began + 150us) == 150us);
+  CHECK(rule.time_to_fill(20, began + 150us) == 0s);
+  CHECK(rule.time_to_fill(19, began + 300us) == 0s);
+
+  rule.on_commit(30, 10, began, began + 1s);
+  CHECK(rule.time_to_fill(1, began + 1s) == group_commit::longest_wait);
+}
+
+TEST_CASE("neither three callers nor a steady rate of independent ones wait for half of them") {
+  group_commit rule;
+  rule.on_commit(3, 0, began, began + 100us);
+  CHECK(rule.time_to_fill(1, began + 100us) == 0s);
+  rule.on_commit(50, 50, began, began + 100us);
+  CHECK(rule.time_to_fill(50, began + 100us) == 0s);
+}

@@ -185,7 +185,10 @@ std::optional<std::chrono::steady_clock::duration> server::time_until_transactio
   }
   if (!any) return std::nullopt;
   if (!writes) return 0s;
-  return group_commit_.time_to_wait(waiting_changes(), std::chrono::steady_clock::now());
+  const std::size_t changes = waiting_changes();
+  const auto now = std::chrono::steady_clock::now();
+  return std::max(group_commit_.time_to_wait(changes, now),
+                  group_commit_.time_to_fill(changes, now));
 }
 
 /// Writes the waiting changes of all nodes in one transaction, up to a size limit.
