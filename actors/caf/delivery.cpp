@@ -1,24 +1,20 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/delivery.hpp>
 
+#include <coppice/actors/caf/guest_turns_private.hpp>
 #include <coppice/actors/caf/handler_times_private.hpp>
 #include <coppice/actors/caf/scheduler_private.hpp>
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstddef>
+#include <span>
 #include <utility>
 
 namespace coppice::detail {
-
-namespace {
-
-/// Of one `run`: about what one read brings.
-constexpr int most_slices = 16;
-constexpr std::size_t events_per_slice = 64;
-
-}  // namespace
 
 class delivery::unit final : public execution_unit {
  public:
@@ -32,17 +28,11 @@ class delivery::unit final : public execution_unit {
     if (ours_) (guests_ = ours_->guests())->enter(guest_);
   }
   ~unit() override {
-    give_away();
     if (guests_) guests_->leave(guest_);
   }
 
   void exec_later(caf::resumable* job) override {
-    if (guest_.inside.load(std::memory_order_relaxed)) {
-      if (caf::resumable* displaced = next_.exchange(job, std::memory_order_seq_cst))
-        to_.enqueue(displaced);
-      if (lost_.load(std::memory_order_seq_cst)) give_away();
-      return;
-    }
+    if (guest_.inside.load(std::memory_order_relaxed)) return keep({&job, 1});
     woken_[count_++] = job;
     if (count_ == woken_.size()) hand_over();
   }
@@ -51,7 +41,7 @@ class delivery::unit final : public execution_unit {
   void on_backlog(cell& receiver) override {
     if (guest_.inside.load(std::memory_order_relaxed)) {
       this_worker.yields_to = &receiver;
-      give_away();
+      ours_->wake_for_waiting_work();
     } else {
       hand_over();
     }
@@ -64,54 +54,92 @@ class delivery::unit final : public execution_unit {
     else
       for (caf::resumable* job : all) to_.enqueue(job);
   }
-  void end(bool keep) {
-    if (!keep || count_ != 1 || !ours_ || !ours_->all_asleep()) return hand_over();
-    count_ = 0;
-    next_.store(woken_[0], std::memory_order_release);
+  void end(bool can_run) {
+    if (!can_run || !ours_ || !ours_->all_asleep() || (count_ > 1 && !turns_.takes_batch()))
+      hand_over();
   }
 
   /// By a thread that has taken over this one's work.
   void lose() {
     lost_.store(true, std::memory_order_seq_cst);
-    give_away();
+    if (ours_) ours_->wake_for_waiting_work();
   }
 
-  bool waits() const noexcept { return next_.load(std::memory_order_relaxed) != nullptr; }
+  bool waits() const noexcept { return count_ > 0; }
   void run() {
     lost_.store(false, std::memory_order_seq_cst);
     guest_.since.store(home_.clock.read(), std::memory_order_relaxed);
-    guest_.inside.store(true, std::memory_order_release);
-    for (int slices = 0; slices < most_slices && !this_worker.yields_to; ++slices) {
-      caf::resumable* job = next_.exchange(nullptr, std::memory_order_acq_rel);
-      if (!job) break;
-      this_worker.job_owns_itself = false;
-      const auto outcome = times_.resume(*job, *this, events_per_slice);
-      if (this_worker.after) end_of_slice();
-      if (outcome == caf::resumable::resume_later) {
-        if (waits() || home_.clock.read() != guest_.since.load(std::memory_order_relaxed))
-          to_.enqueue(job);
-        else next_.store(job, std::memory_order_release);
-      } else if (!this_worker.job_owns_itself) {
-        caf::intrusive_ptr_release(job);
-      }
+    guest_.inside.store(true, std::memory_order_seq_cst);
+    is_batch_ = false;
+    const std::span all{woken_.data(), std::exchange(count_, 0)};
+    if (all.size() > 1) {
+      begin_batch();
+      keep(all.subspan(1));
     }
-    give_away();
+    const auto longest_job = run_from(*all.front());
+    if (is_batch_) turns_.on_batch(longest_job);
+    if (this_worker.after) end_of_slice();
+    ours_->wake_for_waiting_work();
     home_.count_messages(guest_.mark);
     guest_.inside.store(false, std::memory_order_release);
-  }
-  void give_away() {
-    if (caf::resumable* job = next_.exchange(nullptr, std::memory_order_seq_cst)) to_.enqueue(job);
   }
   slice_mark& mark() noexcept { return guest_.mark; }
 
  private:
+  using steady = std::chrono::steady_clock;
+
+  /// The jobs wait in the injection queue, where the workers find them if this thread blocks.
+  void keep(std::span<caf::resumable* const> jobs) {
+    const std::size_t waiting = ours_->inject_without_waking(jobs);
+    if (lost_.load(std::memory_order_seq_cst)) return ours_->wake_for_waiting_work();
+    if (waiting == 1 || is_batch_) return;
+    if (turns_.takes_batch()) begin_batch();
+    else ours_->wake_for_waiting_work();
+  }
+
+  /// The clock thread calls the workers if a job of the batch does not return.
+  void begin_batch() {
+    is_batch_ = true;
+    ours_->wake_clock();
+  }
+
+  /// Returns the longest time that one job took.
+  steady::duration run_from(caf::resumable& first) {
+    const auto begin = steady::now();
+    steady::duration longest{};
+    run_job(first);
+    for (auto before = begin;;) {
+      const auto now = steady::now();
+      longest = std::max(longest, now - std::exchange(before, now));
+      if (this_worker.yields_to || now - begin >= guest_turns::longest_turn || !run_next())
+        return longest;
+    }
+  }
+
+  /// The jobs of a batch share their writes to other nodes. False: nothing was left to do.
+  bool run_next() {
+    if (this_worker.after && !is_batch_) end_of_slice();
+    if (caf::resumable* job = nullptr; ours_->take_injected({&job, 1}) > 0) run_job(*job);
+    else if (this_worker.after) end_of_slice();
+    else return ours_->run_socket_task();
+    return true;
+  }
+
+  void run_job(caf::resumable& job) {
+    this_worker.job_owns_itself = false;
+    if (times_.resume(job, *this, scheduler::max_throughput()) == caf::resumable::resume_later)
+      exec_later(&job);
+    else if (!this_worker.job_owns_itself) caf::intrusive_ptr_release(&job);
+  }
+
   core& home_;
   handler_times times_;
   scheduler_base& to_;
   scheduler* const ours_;  ///< null: under the deterministic one, which runs everything itself
   std::shared_ptr<scheduler::guest_list> guests_;
   scheduler::guest guest_;
-  std::atomic<caf::resumable*> next_{nullptr};
+  guest_turns turns_;
+  bool is_batch_ = false;  ///< in this `run`, several jobs have been ready at once
   /// `run` has not returned for long: what it wakes meanwhile goes to the workers.
   std::atomic<bool> lost_{false};
   std::array<caf::resumable*, 64> woken_;

@@ -32,16 +32,25 @@ scheduler::~scheduler() = default;
 
 void scheduler::inject(std::span<caf::resumable* const> jobs) {
   if (jobs.empty()) return;
-  for (caf::resumable* const job : jobs) shell::mark_queued(*job);
-  {
-    std::lock_guard lock{inject_guard_};
-    injected_.insert(injected_.end(), jobs.begin(), jobs.end());
-    injected_count_.store(injected_.size(), std::memory_order_seq_cst);
-  }
+  inject_without_waking(jobs);
   wake_one();
 }
 
-std::size_t scheduler::take_injected(std::array<caf::resumable*, 32>& into) {
+std::size_t scheduler::inject_without_waking(std::span<caf::resumable* const> jobs) {
+  for (caf::resumable* const job : jobs) shell::mark_queued(*job);
+  const std::lock_guard lock{inject_guard_};
+  injected_.insert(injected_.end(), jobs.begin(), jobs.end());
+  injected_count_.store(injected_.size(), std::memory_order_seq_cst);
+  return injected_.size();
+}
+
+void scheduler::wake_for_waiting_work() noexcept {
+  const io_poller* const sockets = poller();
+  if (injected_count_.load(std::memory_order_seq_cst) > 0 || (sockets && sockets->has_tasks()))
+    wake_one();
+}
+
+std::size_t scheduler::take_injected(std::span<caf::resumable*> into) {
   if (injected_count_.load(std::memory_order_seq_cst) == 0) return 0;
   std::lock_guard lock{inject_guard_};
   std::size_t n = 0;
@@ -142,8 +151,12 @@ void scheduler::wait_until_idle(tick until) const {
     std::this_thread::sleep_for(std::chrono::microseconds{100});
 }
 
+/// Whether the clock thread has no thread to look after.
+bool scheduler::is_idle() { return all_asleep() && are_sockets_attended() && guests_->all_out(); }
+
 void scheduler::run_clock() {
   using namespace std::chrono_literals;
+  bool was_woken_soon = false;
   while (!stopping_.load(std::memory_order_acquire)) {
     const tick now = home_.clock.read();
     home_.clock.set(now);
@@ -151,22 +164,24 @@ void scheduler::run_clock() {
     home_.overloads.advance(now);
     sample_saturation(now);
     look_after_workers(now);
+    look_after_guests(now);
     look_after_sockets();
     look_for_stalls();
-    if (!all_asleep() || !are_sockets_attended()) {
+    // Otherwise each of many short bursts would wake this thread.
+    if (std::exchange(was_woken_soon, false) || !is_idle()) {
       constexpr std::chrono::nanoseconds beat = 1ms;
       clock_parker_.wait(&beat);
       continue;
     }
     clock_asleep_.store(true, std::memory_order_seq_cst);
     home_.clock.sleeping(true);
-    if (all_asleep() && are_sockets_attended() && !stopping_.load(std::memory_order_seq_cst)) {
+    if (is_idle() && !stopping_.load(std::memory_order_seq_cst)) {
       // A thread that wakes a worker does not pay for waking the clock too, so look now and then
       // whether a handler has got stuck meanwhile.
       tick left = std::clamp<tick>(options_.stall_limit.count(), 10, 1'000);
       if (const auto next = home_.clock.next()) left = std::min(left, *next - home_.clock.read());
       const std::chrono::nanoseconds wait = std::chrono::milliseconds(std::max<tick>(left, 0));
-      if (wait.count() > 0) clock_parker_.wait(&wait);
+      was_woken_soon = wait.count() > 0 && clock_parker_.wait(&wait) && home_.clock.read() == now;
     }
     clock_asleep_.store(false, std::memory_order_relaxed);
     home_.clock.set(home_.clock.read());
@@ -216,6 +231,18 @@ void scheduler::look_after_workers(tick now) {
     }
     if (now - w.seen_at >= options_.stall_limit.count()) add_spare(w, now);
   }
+}
+
+/// A guest's turn is much shorter than a tick, so one that lasts for two is stuck in a job.
+void scheduler::look_after_guests(tick now) {
+  bool is_stuck = false;
+  guests_->each([&](const guest& each) {
+    is_stuck = is_stuck || (each.inside.load(std::memory_order_acquire) &&
+                            now - each.since.load(std::memory_order_relaxed) >= 2);
+  });
+  if (!is_stuck) return;
+  home_.overdue.run();
+  wake_for_waiting_work();
 }
 
 /// Called again and again while the worker stays away: a spare one may have come back meanwhile.

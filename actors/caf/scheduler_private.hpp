@@ -57,6 +57,18 @@ class scheduler final : public scheduler_base, private io_workers {
   void inject(caf::resumable* job) { inject(std::span{&job, 1}); }
   /// One worker is woken for all of them, and wakes the next.
   void inject(std::span<caf::resumable* const> jobs);
+  /// For a guest that will run the jobs itself, or call `wake_for_waiting_work`. Returns the length
+  /// of the queue.
+  std::size_t inject_without_waking(std::span<caf::resumable* const> jobs);
+  /// Returns how many it has taken.
+  std::size_t take_injected(std::span<caf::resumable*> into);
+  /// False: no task was ready.
+  bool run_socket_task() { return poller() && poller()->has_tasks() && poller()->run_next(); }
+  /// Wakes a worker if an injected job or a socket's task waits.
+  void wake_for_waiting_work() noexcept;
+  void wake_clock() noexcept {
+    if (clock_asleep_.load(std::memory_order_seq_cst)) clock_parker_.wake();
+  }
   /// For senders that are no workers. The next worker that begins a job takes the receiver over.
   void on_backlog(cell& receiver) override;
 
@@ -117,13 +129,9 @@ class scheduler final : public scheduler_base, private io_workers {
   class worker;
   class own_thread;
 
-  std::size_t take_injected(std::array<caf::resumable*, 32>& into);
   std::unordered_map<cell*, cell_ptr> take_backlogs();
   void wake_one() noexcept;
   void wake_all() noexcept;
-  void wake_clock() noexcept {
-    if (clock_asleep_.load(std::memory_order_seq_cst)) clock_parker_.wake();
-  }
   io_poller* poller() const noexcept { return poller_.load(std::memory_order_acquire); }
   bool do_sockets_need_worker() const noexcept {
     const io_poller* const sockets = poller();
@@ -138,6 +146,8 @@ class scheduler final : public scheduler_base, private io_workers {
   void run_clock();
   void sample_saturation(tick now);
   void look_after_workers(tick now);
+  void look_after_guests(tick now);
+  bool is_idle();
   void add_spare(worker& beside, tick now);
   void look_for_stalls();
   enum class runner { worker, guest, own_thread };

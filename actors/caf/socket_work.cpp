@@ -37,9 +37,11 @@ bool scheduler::defer(io_task& task) {
 
 void scheduler::on_task(std::size_t waiting) {
   worker* const own = current_worker();
-  // A worker runs the task itself when its job returns. Otherwise the clock thread notices.
-  if (!own) wake_one();
-  else if (waiting > 1) own->ask_for_help();
+  const bool is_in_guest_job =
+      this_worker.is_guest && this_worker.mark && this_worker.home == &home_;
+  // This thread runs the task itself when its job returns. Otherwise the clock thread notices.
+  if (own && waiting > 1) own->ask_for_help();
+  else if (!own && !is_in_guest_job) wake_one();
   wake_clock();
 }
 

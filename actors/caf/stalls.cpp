@@ -134,7 +134,7 @@ void scheduler::guest_list::leave(guest& x) {
 
 bool scheduler::guest_list::all_out() {
   bool out = true;
-  each([&](const guest& g) { out = out && !g.inside.load(std::memory_order_acquire); });
+  each([&](const guest& g) { out = out && !g.inside.load(std::memory_order_seq_cst); });
   return out;
 }
 
