@@ -11,10 +11,10 @@ namespace coppice::detail {
 /// node, or the answers of an actor that has the thread to itself.
 ///
 /// The actors that it wakes between `begin` and `end` are handed to the workers at the end: one
-/// that began with the first event would fight with this thread over every further one. If it is a
-/// single actor and all workers sleep, `end` may leave it for `run`, on this very thread: nobody
-/// need be woken for it, which is most of what a message between two idle nodes takes. What is put
-/// off to the end of a slice is done then too.
+/// that began with the first event would fight with this thread over every further one. If all
+/// workers sleep, `end` may leave the actors for `run`, on this very thread. That saves a wake-up,
+/// which is most of what a message between two idle nodes takes. What is put off to the end of a
+/// slice is done then too.
 ///
 /// All but `give_away` are the thread's own.
 class delivery {
@@ -29,8 +29,8 @@ class delivery {
   void hand_over() noexcept;
 
   bool waits() const noexcept;
-  /// Runs the actor that was left, and those that it wakes in turn, for a few slices. What is still
-  /// to be done goes to the workers.
+  /// Runs the actors that were left, those that they wake in turn, and the tasks of sockets, for as
+  /// long as `guest_turns` allows. What is still to be done goes to the workers.
   void run() noexcept;
   /// Any thread: `run` does not return. What it would do next, and what the actor in it wakes until
   /// it does return, goes to the workers.

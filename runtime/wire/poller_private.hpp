@@ -21,10 +21,10 @@ using detail::busy_wait;
 
 /// Runs an I/O context: one thread at a time, so that its handlers never overlap.
 ///
-/// Without actors that is one thread. With them there are two. The one that polls runs an actor
+/// Without actors that is one thread. With them there are two. The one that polls runs the actors
 /// that it has just woken itself, when no worker is awake to do it, which saves the change of
 /// threads that most of a short message's time goes into. It lets go of the context meanwhile. If
-/// the actor does not return, the other thread takes the context within 20 ms, and for a second
+/// an actor does not return, the other thread takes the context within 20 ms, and for a second
 /// nothing is run here, nor while that actor has not returned: one that blocks delays a heartbeat,
 /// and does not stop them.
 /// (Leader and followers: Schmidt, O'Ryan, Kircher, Pyarali 2000.)

@@ -73,6 +73,28 @@ struct stage {
     boost::asio::post(io, [this, to, until, done] { out.send(to, work{done, until}); });
     return answer;
   }
+  /// The same for several events in one read.
+  std::vector<std::future<std::string>> arrive_together(
+      const std::vector<ref<work>>& all, const std::shared_future<void>& until = {}) {
+    std::vector<std::future<std::string>> answers;
+    std::vector<work> events;
+    for (std::size_t i = 0; i < all.size(); ++i) {
+      events.push_back({std::make_shared<std::promise<std::string>>()});
+      answers.push_back(events.back().done->get_future());
+    }
+    events.front().until = until;
+    boost::asio::post(io, [this, all, events] {
+      for (std::size_t i = 0; i < all.size(); ++i) out.send(all[i], events[i]);
+    });
+    return answers;
+  }
+  std::vector<ref<work>> spawn_workers(int count) {
+    std::vector<ref<work>> all;
+    all.reserve(static_cast<std::size_t>(count));
+    for (int i = 0; i < count; ++i)
+      all.emplace_back(home.spawn<worker>({.id = "worker" + std::to_string(i)}));
+    return all;
+  }
   /// Until the polling thread has run an actor itself: it does when it sees all workers asleep.
   bool runs_one_itself(const ref<work>& to) {
     return tools::eventually([&] { return arrives(to).get() == "coppice-wire"; });
@@ -120,6 +142,31 @@ TEST_CASE("a wait that may be busy for no time never is") {
 TEST_CASE("an actor that is woken while all workers sleep runs on the thread that polls") {
   stage s;
   CHECK(s.runs_one_itself(s.home.spawn<worker>({.id = "worker"})));
+}
+
+TEST_CASE("a batch of short handlers runs on the thread that polls") {
+  stage s;
+  const auto all = s.spawn_workers(3);
+  CHECK(tools::eventually([&] {
+    auto answers = s.arrive_together(all);
+    return std::ranges::count_if(answers, [](auto& a) { return a.get() == "coppice-wire"; }) == 3;
+  }));
+}
+
+TEST_CASE("workers run the rest of a batch whose first handler blocks the thread that polls") {
+  stage s;
+  const auto all = s.spawn_workers(8);
+  CHECK(tools::eventually([&] {
+    std::promise<void> go_on;
+    auto answers = s.arrive_together(all, go_on.get_future().share());
+    const bool blocks_there = answers.front().get() == "coppice-wire";
+    for (std::size_t i = 1; i < answers.size(); ++i) {
+      REQUIRE(answers[i].wait_for(10s) == std::future_status::ready);
+      if (blocks_there) CHECK(answers[i].get() == "coppice.worker");
+    }
+    go_on.set_value();
+    return blocks_there;
+  }));
 }
 
 TEST_CASE("while an actor blocks there, what comes in goes on, and other actors do on workers") {
