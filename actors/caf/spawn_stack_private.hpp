@@ -14,7 +14,7 @@ namespace coppice::detail {
 template <class Job>
 class spawn_stack {
  public:
-  static constexpr std::size_t capacity = 16;
+  static constexpr std::size_t capacity = 64;
 
   /// Owner. A stack that another thread has drained is empty after the next `pop`.
   bool empty() const noexcept { return size_ == 0; }

@@ -207,7 +207,8 @@ void cell::finish_incarnation(exit_reason why) noexcept {
     }
     source.request_stop();
   }
-  if (extras_) std::destroy_at(&extras_->timers), std::construct_at(&extras_->timers);
+  if (extras_ && extras_->timers.was_used())
+    std::destroy_at(&extras_->timers), std::construct_at(&extras_->timers);
   has_timers_.store(false, std::memory_order_relaxed);
   if (listening_ == listening::postponing) return_postponed();
   if (extras_ && extras_->held) return_held();

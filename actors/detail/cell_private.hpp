@@ -144,7 +144,7 @@ bool decides_cycle_itself(const cell& who, const request& r) noexcept;
 struct slot_token;
 
 /// What few cells need; made on first use.
-struct extras {
+struct extras : pool_allocated {
   timer_queue timers;
   wait_shelves waits;  ///< beyond the cell's own list
   relation_set watchers, watching, links;

@@ -45,6 +45,7 @@ class timer_queue {
   const event_type* event_of(timer_key key) noexcept;
 
   std::size_t size() const noexcept { return live_; }
+  bool was_used() const noexcept { return !slots_.empty(); }
 
  private:
   static constexpr std::uint32_t nowhere = ~std::uint32_t{0};
