@@ -41,7 +41,8 @@ batch(actors address ask mailbox metrics timer turn exit_order link watch event 
 batch(actors coroutine coroutines_page cycle failure probe ref weight)
 batch(actors delegate finished_caller patterns_page relation_set reply_set starvation room
       reserve_ledger)
-batch(actors backlog early_wake fairness queue_claim many_actors overflow_advice wait_shelves)
+batch(actors backlog early_wake fairness queue_claim many_actors overflow_advice wait_shelves
+      guest_turns worker_limit)
 batch(actors outside deferred_work stress missing_threads own_thread eventually codec_peers
       busy_workers)
 

@@ -24,7 +24,7 @@ endfunction()
 
 real_time_files(actors codec_peers coroutine_constructs deferred_work eventually handler_times
                 lifetime missing_threads outside own_thread printer scheduler stall stress
-                busy_workers using_namespace io_poller)
+                busy_workers using_namespace io_poller flood)
 real_time_files(cluster attacks cluster configuration crowds liveness_suspended members silent
                 supervisor_calls channel_threads registry_threads)
 real_time_files(command backup bring_up failure_views load modes output pids remote store

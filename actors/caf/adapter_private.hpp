@@ -51,6 +51,9 @@ using job_context = caf::execution_unit;
 class execution_unit : public caf::execution_unit, public backlog_listener {
  public:
   explicit execution_unit(caf::actor_system* system) : caf::execution_unit(system) {}
+
+  /// For the receiver of a one-way message, for which no caller waits.
+  virtual void exec_in_turn(caf::resumable* actor) { exec_later(actor); }
 };
 
 /// A CAF actor that has no CAF mailbox, and to which a scheduler holds no reference.
@@ -82,6 +85,7 @@ class execution_unit : public caf::scheduler, public backlog_listener {
   explicit execution_unit(caf::actor_system* system) : system_(system) {}
 
   virtual void exec_later(caf::resumable* job) = 0;
+  virtual void exec_in_turn(caf::resumable* actor) { exec_later(actor); }
 
  private:
   void schedule(caf::resumable* job) final;

@@ -84,6 +84,9 @@ void scheduler::wake_one() noexcept {
       if (clock_asleep_.load(std::memory_order_relaxed)) clock_parker_.wake();
       return;
     }
+    if (const std::uint32_t most = max_awake_.load(std::memory_order_relaxed);
+        most != worker_limit::none && awake_workers() >= most)
+      return;
     const std::uint64_t parked = sleeping & ~polling_worker_.load(std::memory_order_relaxed);
     const int i = std::countr_zero(parked ? parked : sleeping);
     const std::uint64_t bit = std::uint64_t{1} << i;
@@ -137,13 +140,13 @@ result<void> scheduler::start() {
   });
 }
 
-bool scheduler::all_asleep() const noexcept {
+std::size_t scheduler::awake_workers() const noexcept {
   const std::size_t n = count_.load(std::memory_order_acquire);
   std::size_t awake =
       n - static_cast<std::size_t>(std::popcount(sleepers_.load(std::memory_order_seq_cst)));
   for (std::size_t i = 0; awake && i < n; ++i)
     if (workers_[i].load(std::memory_order_acquire)->ended.load(std::memory_order_relaxed)) --awake;
-  return awake == 0;
+  return awake;
 }
 
 void scheduler::wait_until_idle(tick until) const {
@@ -152,7 +155,10 @@ void scheduler::wait_until_idle(tick until) const {
 }
 
 /// Whether the clock thread has no thread to look after.
-bool scheduler::is_idle() { return all_asleep() && are_sockets_attended() && guests_->all_out(); }
+bool scheduler::is_idle() {
+  return max_awake_.load() == worker_limit::none && all_asleep() && are_sockets_attended() &&
+         guests_->all_out();
+}
 
 void scheduler::run_clock() {
   using namespace std::chrono_literals;
@@ -163,6 +169,7 @@ void scheduler::run_clock() {
     home_.clock.fire(now);
     home_.overloads.advance(now);
     sample_saturation(now);
+    limit_workers();
     look_after_workers(now);
     look_after_guests(now);
     look_after_sockets();
@@ -200,6 +207,34 @@ void scheduler::sample_saturation(tick now) {
   if (saturated && saturated_at_)
     home_.saturated_time.fetch_add(now - *saturated_at_, std::memory_order_relaxed);
   saturated_at_ = saturated ? std::optional{now} : std::nullopt;
+}
+
+/// Call before `look_after_workers`, which notes the epochs.
+void scheduler::limit_workers() {
+  const auto now = std::chrono::steady_clock::now();
+  worker_limit::sample seen{.elapsed = now - std::exchange(limit_sampled_at_, now),
+                            .short_message = short_message_.load(std::memory_order_relaxed)};
+  const std::size_t count = worker_count();
+  for (std::size_t i = 0; i < count; ++i) {
+    worker& w = *workers_[i].load(std::memory_order_acquire);
+    const std::uint32_t handled = w.handled.load(std::memory_order_relaxed);
+    const std::uint32_t messages = handled - std::exchange(w.seen_handled, handled);
+    const std::uint64_t epoch = w.epoch.load(std::memory_order_relaxed);
+    seen.messages += messages;
+    seen.workers += messages > 0 ? 1 : 0;
+    seen.has_long_job = seen.has_long_job || (epoch == w.seen_epoch && (epoch & 1));
+  }
+  const std::uint32_t most = limit_.on_tick(seen);
+  if (most == worker_limit::none && max_awake_.load() == worker_limit::none) return;
+  max_awake_.store(most);
+  const std::uint64_t sleeping = sleepers_.load();
+  for (std::size_t i = 0, awake = 0; i < count; ++i) {
+    worker& w = *workers_[i].load(std::memory_order_acquire);
+    const bool is_awake = !(sleeping >> i & 1) && !w.ended.load(std::memory_order_relaxed);
+    w.should_rest.store(is_awake && most != worker_limit::none && ++awake > most,
+                        std::memory_order_relaxed);
+  }
+  if (most == worker_limit::none) wake_one();
 }
 
 /// A worker in the same job as a millisecond ago keeps its next one waiting: give it away; and what

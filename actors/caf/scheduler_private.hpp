@@ -16,6 +16,7 @@
 #include <coppice/actors/caf/adapter_private.hpp>
 #include <coppice/actors/caf/socket_turns_private.hpp>
 #include <coppice/actors/caf/threads_private.hpp>
+#include <coppice/actors/caf/worker_limit_private.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/io_poller_private.hpp>
 #include <coppice/actors/detail/run_queue.hpp>
@@ -110,7 +111,11 @@ class scheduler final : public scheduler_base, private io_workers {
     std::vector<guest*> all_;
   };
   const std::shared_ptr<guest_list>& guests() const noexcept { return guests_; }
-  bool all_asleep() const noexcept;
+  bool all_asleep() const noexcept { return awake_workers() == 0; }
+  /// For tests, whose builds are too slow to reach the default of `worker_limit`.
+  void short_message(std::chrono::nanoseconds longest) noexcept { short_message_.store(longest); }
+  /// How often a worker has parked because of `worker_limit`.
+  std::uint64_t rests() const noexcept { return rests_.load(); }
   /// Lets the workers finish their jobs. Proxies have no supervisor that waits for them, and use
   /// parts of the node that are destroyed before the workers end.
   void wait_until_idle(tick until) const;
@@ -145,6 +150,8 @@ class scheduler final : public scheduler_base, private io_workers {
   result<void> add_worker();
   void run_clock();
   void sample_saturation(tick now);
+  void limit_workers();
+  std::size_t awake_workers() const noexcept;
   void look_after_workers(tick now);
   void look_after_guests(tick now);
   bool is_idle();
@@ -171,6 +178,10 @@ class scheduler final : public scheduler_base, private io_workers {
   std::vector<worker*> left_;  ///< workers that were stuck and have left: to be used again
   tick next_spare_at_ = 0;  ///< of the clock thread: the last one could not be started
   std::optional<tick> saturated_at_;  ///< the clock thread's last sample, if all workers were busy
+  worker_limit limit_;  ///< of the clock thread
+  std::chrono::steady_clock::time_point limit_sampled_at_{};
+  std::atomic<std::chrono::nanoseconds> short_message_{worker_limit::default_short_message};
+  std::atomic<std::uint64_t> rests_{0};
 
   std::mutex inject_guard_;
   std::deque<caf::resumable*> injected_;
@@ -178,6 +189,8 @@ class scheduler final : public scheduler_base, private io_workers {
 
   alignas(64) std::atomic<std::uint64_t> sleepers_{0};
   std::atomic<std::uint64_t> polling_worker_{0};  ///< the bit of the sleeper in the poller, or 0
+  /// A hint, which the clock thread lifts within a tick if it keeps work waiting.
+  std::atomic<std::uint32_t> max_awake_{worker_limit::none};
   alignas(64) std::atomic<int> searching_{0};
 
   std::mutex backlogs_mutex_;

@@ -170,6 +170,17 @@ void shell::receive_from_caf(caf::mailbox_element_ptr message) {
   run_in_sender();
 }
 
+[[gnu::flatten]] void cell::schedule_with(node* held) noexcept {
+  held->next = nullptr;
+  if (held_first_ || extras_) append(held);
+  else held_first_ = held_last_ = held;
+  const thread_context& here = this_worker;
+  if (held->type->kind == node_kind::event && here.home == home_ && here.unit && !own_thread_ &&
+      !type_->proxy)
+    here.unit->exec_in_turn(&shell::of(*this));
+  else schedule_for_event();
+}
+
 [[gnu::noinline]] void cell::run_in_sender() noexcept {
   const cell_ptr alive{this};
   slice_mark* const marks = std::exchange(this_worker.mark, nullptr);  // a stall is the sender's

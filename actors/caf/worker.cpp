@@ -3,8 +3,10 @@
 
 #include <coppice/actors/detail/busy_wait_private.hpp>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
+#include <span>
 #include <utility>
 
 #include <unistd.h>
@@ -54,21 +56,30 @@ result<void> scheduler::worker::begin() {
 void scheduler::worker::exec_later(caf::resumable* job) {
   // From the slot, the actor of a fast peer would overtake the ring again and again.
   if (is_serving_ && !queue.ring_empty()) [[unlikely]]
-    queue_displaced(job);
-  else if (caf::resumable* displaced = queue.put_next(job)) queue_displaced(displaced);
+    queue_displaced(job, shell::from(*job));
+  else if (caf::resumable* displaced = queue.put_next(job))
+    queue_displaced(displaced, shell::from(*displaced));
+  has_filled_slot_ = true;
   if (owner_.clock_asleep_.load(std::memory_order_relaxed)) owner_.clock_parker_.wake();
 }
 
-[[gnu::noinline]] void scheduler::worker::queue_displaced(caf::resumable* job) {
+[[gnu::flatten]] void scheduler::worker::exec_in_turn(caf::resumable* actor) {
+  if (!has_filled_slot_ || !queue.peek_next()) return exec_later(actor);
+  queue_displaced(actor, static_cast<shell*>(actor));
+}
+
+/// `actor`: the job, unless it is one of CAF's actors.
+[[gnu::noinline]] void scheduler::worker::queue_displaced(caf::resumable* job, shell* actor) {
   const std::size_t waiting = queue.ring_size();
-  if (shell* const actor = shell::from(*job)) {
+  if (actor) {
     actor->claim().enqueue();
     const bool is_new_child = actor->is_owned() && actor->incarnation() == 0;
     if (is_new_child && waiting >= depth_first_from && spawned.push(job)) return;
   }
   // This worker usually runs a single job in the ring before another worker could wake up.
   // Otherwise `run` wakes one, or the watchdog does if the current job does not return.
-  if (!queue.push(job)) owner_.inject(job);
+  // They do so too if a worker misses the job as it falls asleep, so `release` is enough.
+  if (!queue.push<std::memory_order_release>(job)) owner_.inject(job);
   else if (waiting > 0) ask_for_help();
 }
 
@@ -99,6 +110,12 @@ void scheduler::worker::on_backlog(cell& receiver) {
   if (extra_.on_backlog(receiver) && this_worker.running) this_worker.yields_to = &receiver;
 }
 
+inline void scheduler::worker::count_slice() noexcept {
+  since_injected_ += this_worker.handled;
+  handled.store(handled.load(std::memory_order_relaxed) + this_worker.handled,
+                std::memory_order_relaxed);
+}
+
 [[gnu::noinline]] void scheduler::worker::take_backlogs() {
   for (const auto& [receiver, reference] : owner_.take_backlogs()) extra_.on_backlog(*receiver);
 }
@@ -109,7 +126,7 @@ void scheduler::worker::on_backlog(cell& receiver) {
     epoch.store(epoch.load(std::memory_order_relaxed) + 2, std::memory_order_relaxed);
     run_deferred_tasks();
     if (!extra_.run_next()) return;
-    since_injected_ += this_worker.handled;
+    count_slice();
     if (this_worker.after && !defers_end_of_slice(true)) finish_deferred_work();
     // In a long round, idle workers take over the jobs that wait.
     if (owner_.home_.clock.now() == begin || queue.empty() ||
@@ -129,6 +146,7 @@ inline void scheduler::worker::check_sockets(bool has_job) {
 
 inline void scheduler::worker::run_job(caf::resumable* job) {
   for (;;) {
+    has_filled_slot_ = false;
     this_worker.job_owns_itself = false;
     this_worker.handled = 1;
     if (extra_.is_active()) [[unlikely]]
@@ -136,7 +154,7 @@ inline void scheduler::worker::run_job(caf::resumable* job) {
     const bool has_work =
         times_.resume(*job, *this, owner_.max_throughput()) == caf::resumable::resume_later;
     streak_ += this_worker.handled;
-    since_injected_ += this_worker.handled;
+    count_slice();
     const bool has_round =
         extra_.is_active() &&
         extra_.after_regular_slice(has_work ? job : nullptr, owner_.home_.clock.now());
@@ -182,13 +200,17 @@ void scheduler::worker::run() {
     epoch.store(epoch.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
     if (timed_since != steady::time_point{}) early_wake_.on_timed(steady::now() - timed_since);
   }
+  give_away_work();
+  // The thread that woke this worker before it left needs another worker.
+  if (owner_.injected_count_.load(std::memory_order_seq_cst)) owner_.wake_one();
+}
+
+void scheduler::worker::give_away_work() {
   while (extra_.is_active()) extra_.clear();
   finish_deferred_work();
   while (caf::resumable* job = queue.take_next()) owner_.inject(job);
   while (caf::resumable* const job = spawned.pop()) owner_.inject(job);
   while (caf::resumable* job = queue.pop()) owner_.inject(job);
-  // The thread that woke this worker before it left needs another worker.
-  if (owner_.injected_count_.load(std::memory_order_seq_cst)) owner_.wake_one();
 }
 
 /// `goes_on`: the job that has just run continues with another slice.
@@ -228,6 +250,10 @@ caf::resumable* scheduler::worker::next_behind_slot() {
     if (owner_.stopping_.load(std::memory_order_acquire) ||
         abandoned.load(std::memory_order_relaxed))
       return nullptr;
+    if (should_rest.load(std::memory_order_relaxed)) [[unlikely]] {
+      rest();
+      continue;
+    }
     if (caf::resumable* job = queue.pop()) return job;
     if (caf::resumable* job = queue.take_next()) return job;
     if (caf::resumable* const job = spawned.pop()) return job;
@@ -288,6 +314,18 @@ caf::resumable* scheduler::worker::sleep() {
   return job;
 }
 
+/// Parks although there is work. `wake_one` leaves this worker alone while enough others are awake.
+[[gnu::noinline]] void scheduler::worker::rest() {
+  should_rest.store(false, std::memory_order_relaxed);
+  ++owner_.rests_;
+  run_deferred_tasks();
+  give_away_work();
+  owner_.home_.count_messages(mark);
+  owner_.sleepers_.fetch_or(bit(), std::memory_order_seq_cst);
+  owner_.wake_for_waiting_work();  // the others may all have gone to sleep
+  park.wait(nullptr);
+}
+
 caf::resumable* scheduler::worker::steal() {
   std::array<caf::resumable*, run_queue<caf::resumable>::capacity / 2> loot;
   const std::size_t count = owner_.count_.load(std::memory_order_acquire);
@@ -303,7 +341,9 @@ caf::resumable* scheduler::worker::steal() {
 
 caf::resumable* scheduler::worker::take_injected() {
   std::array<caf::resumable*, 32> batch;
-  const std::size_t n = owner_.take_injected(batch);
+  // What does not fit into the ring would only go back to the end of the injection queue.
+  const std::size_t room = 1 + queue.capacity - queue.ring_size();
+  const std::size_t n = owner_.take_injected(std::span{batch}.first(std::min(room, batch.size())));
   for (std::size_t i = 1; i < n; ++i) share(batch[i]);
   return n ? batch[0] : nullptr;
 }

@@ -21,6 +21,9 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   result<void> begin();
   /// Called by the running job: the new job runs next, and the one it displaces goes to the ring.
   void exec_later(caf::resumable* job) override;
+  /// The same, but it queues behind an actor that the running job has already woken. That saves an
+  /// atomic operation, and lets further messages for a popular receiver gather.
+  void exec_in_turn(caf::resumable* actor) override;
   void on_backlog(cell& receiver) override;
   void on_earlier_work(std::chrono::milliseconds took, std::chrono::milliseconds ago) override {
     extra_.on_earlier_work(took, ago);
@@ -38,6 +41,9 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   slice_mark mark;
   /// Odd while inside a job. The watchdog compares it between its rounds.
   std::atomic<std::uint64_t> epoch{0};
+  // For `worker_limit`. Both are relaxed, because they publish no other data.
+  std::atomic<std::uint32_t> handled{0};  ///< messages; it wraps around
+  std::atomic<bool> should_rest{false};
   std::atomic<bool> abandoned{false};
   std::atomic<bool> ended{false};
   parker park, finished;
@@ -45,6 +51,7 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   // Used by the clock thread: the last epoch that it saw, and when it first saw it.
   std::uint64_t seen_epoch = 0;
   tick seen_at = 0;
+  std::uint32_t seen_handled = 0;
   handler_watch watched;
 
  private:
@@ -65,9 +72,12 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   caf::resumable* next_behind_slot();
   caf::resumable* search();
   caf::resumable* sleep();
+  void rest();
+  void give_away_work();
+  void count_slice() noexcept;
   caf::resumable* steal();
   caf::resumable* take_injected();
-  void queue_displaced(caf::resumable* job);
+  void queue_displaced(caf::resumable* job, shell* actor);
   void share(caf::resumable* job);
   std::uint64_t bit() const noexcept { return std::uint64_t{1} << id_; }
 
@@ -86,6 +96,7 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   search_budget search_budget_;
   early_wake early_wake_;
   socket_turns turns_;
+  bool has_filled_slot_ = false;  ///< in the running job
   bool is_serving_ = false;  ///< it runs the tasks of sockets
   thread_run_clock clock_;
   extra_slices extra_{*this};

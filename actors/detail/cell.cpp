@@ -358,6 +358,13 @@ void cell::mark(cell* running) noexcept {
   slice->running.store(running, std::memory_order_release);
 }
 
+/// Whether `dispatch` would only call the handler.
+inline bool cell::is_plain(const node& x) const noexcept {
+  return x.type->kind == node_kind::event && !x.type->weight &&
+         !screening_.load(std::memory_order_relaxed) && !static_cast<const traced_node&>(x).trace &&
+         !home().is_screening.load(std::memory_order_acquire);
+}
+
 /// After the slice, another thread may already run the cell.
 [[gnu::noinline]] bool cell::run_and_account(std::uint32_t budget, slice_work& work) {
   const cell_ptr alive{this};
@@ -428,7 +435,12 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       continue;
     }
     ++work.steps;
-    if (x) dispatch(x);
+    if (x && is_plain(*x)) [[likely]] {
+      lane_.consumed(1);
+      call_handler(x);
+    } else if (x) {
+      dispatch(x);
+    }
     if (this_worker.after && this_worker.after_since != now()) [[unlikely]]
       end_of_slice();  // the next handlers may be slow
     if (state() == cell_state::ended) [[unlikely]]

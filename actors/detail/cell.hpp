@@ -434,7 +434,11 @@ class cell {
   }
   lane::outcome push_light(node* x) noexcept {
     const bool counted = x->type->counted();
-    const auto outcome = lane_.push(x, counted, gate_.load(std::memory_order_relaxed));
+    const auto outcome = lane_.push_or_hold(x, counted, gate_.load(std::memory_order_relaxed));
+    if (outcome == lane::outcome::held) {
+      schedule_with(x);
+      return lane::outcome::put;
+    }
     if (outcome == lane::outcome::wake) {
       schedule_for_event();
       return lane::outcome::put;
@@ -472,6 +476,7 @@ class cell {
 
   void schedule() noexcept;
   void schedule_for_event() noexcept;
+  void schedule_with(node* held) noexcept;  ///< after `lane::outcome::held`
   void run_in_sender() noexcept;
   std::stop_source mark_stop_token() noexcept;
   void raise_stop_token() noexcept;
@@ -607,6 +612,7 @@ class cell {
   std::uint32_t open_turns() const noexcept;
   const event_type* event_in(const node& x) const noexcept;
   void append(node* first) noexcept;
+  [[gnu::always_inline]] inline bool is_plain(const node& x) const noexcept;
   void dispatch(node* x);
   void time_turn(traced_node& x);
   void call_traced_handler(traced_node* x);

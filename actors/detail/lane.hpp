@@ -50,6 +50,7 @@ class lane {
     parked,
     gate,
     shed,  ///< by the cell: the request was refused because of overload
+    held,  ///< see `push_or_hold`
   };
 
   /// The count has 16 bits; the rest is room for nodes that race with a full mailbox.
@@ -59,6 +60,21 @@ class lane {
   /// when the actor is not there. `wake`: the caller must schedule the actor.
   outcome push(node* x, bool counted, std::uint32_t limit) noexcept {
     return push_chain(x, x, counted, limit);
+  }
+
+  /// The same, or `held`: the actor was parked, and `x` has bypassed the stack. The caller is then
+  /// the consumer until it schedules the actor, and must add `x` to the nodes that were taken. That
+  /// saves the atomic operation of a `take`. The exchange acquires what the last consumer released
+  /// in `park`, and the run queue publishes `x` to the next one.
+  outcome push_or_hold(node* x, bool counted, std::uint32_t limit) noexcept {
+    std::uint64_t seen = parked;  // which implies an empty stack
+    if (word_.load(std::memory_order_relaxed) != parked ||
+        (counted && held_.load(std::memory_order_relaxed) >= limit) ||
+        !word_.compare_exchange_strong(seen, 0, std::memory_order_acq_rel,
+                                       std::memory_order_relaxed))
+      return push(x, counted, limit);
+    returned(counted);
+    return outcome::held;
   }
 
   /// The same for a counted `x` with an uncounted node right before it: both or neither.

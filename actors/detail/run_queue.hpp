@@ -32,6 +32,9 @@ class run_queue {
     return slot_.exchange(job, std::memory_order_acq_rel);
   }
 
+  /// Owner: a hint, because another thread may empty the slot.
+  Job* peek_next() const noexcept { return slot_.load(std::memory_order_relaxed); }
+
   /// Any thread: takes the next job out of the slot, or null.
   Job* take_next() noexcept {
     if (!slot_.load(std::memory_order_relaxed)) return nullptr;
@@ -45,11 +48,16 @@ class run_queue {
   }
 
   /// Owner: puts a job at the ring's tail. False: the ring is full.
+  ///
+  /// `release` publishes the job to a thief. Only `seq_cst` also orders the push before the owner's
+  /// next look for sleeping workers, and costs as much as a compare-and-swap. Without it, a worker
+  /// that is just falling asleep may miss the job, and not be woken.
+  template <std::memory_order Order = std::memory_order_seq_cst>
   bool push(Job* job) noexcept {
     const auto tail = tail_.load(std::memory_order_relaxed);
     if (tail - head_.load(std::memory_order_acquire) >= capacity) return false;
     ring_[tail % capacity].store(job, std::memory_order_relaxed);
-    tail_.store(tail + 1, std::memory_order_seq_cst);
+    tail_.store(tail + 1, Order);
     return true;
   }
 

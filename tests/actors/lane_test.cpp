@@ -81,6 +81,45 @@ TEST_CASE("who pushes to a parked lane, and nobody after, is told to schedule it
   CHECK(all_of(l.take()) == std::vector<node*>{&a, &b});
 }
 
+TEST_CASE("a node for a parked lane is held and counted, and later ones are pushed") {
+  lane l;
+  item a, b;
+  CHECK(l.push_or_hold(&a, true, limit) == lane::outcome::put);  // a new lane is suspended
+  l.signal();
+  l.take_signal();
+  REQUIRE(l.take() == &a);
+  l.consumed(1);
+  REQUIRE(l.park());
+  CHECK(l.push_or_hold(&a, true, limit) == lane::outcome::held);
+  CHECK(l.empty());
+  CHECK(l.depth() == 1);
+  CHECK_FALSE(l.is_parked());
+  CHECK(l.push_or_hold(&b, true, limit) == lane::outcome::put);
+  CHECK_FALSE(l.signal());
+  CHECK(all_of(l.take()) == std::vector<node*>{&b});
+  CHECK(l.depth() == 2);
+}
+
+TEST_CASE("a parked lane that is full or refuses holds no node") {
+  lane l;
+  item a;
+  l.signal();
+  l.take_signal();
+  SUBCASE("full") {
+    l.returned(limit);
+    REQUIRE(l.park());
+    CHECK(l.push_or_hold(&a, true, limit) == lane::outcome::full);
+    CHECK(l.push_or_hold(&a, false, limit) == lane::outcome::held);
+    CHECK(l.depth() == limit);
+  }
+  SUBCASE("stopped") {
+    l.refuse_stopped();
+    REQUIRE(l.park());
+    CHECK(l.push_or_hold(&a, true, limit) == lane::outcome::stopped);
+    CHECK(l.is_parked());
+  }
+}
+
 TEST_CASE("a push to a lane whose actor runs schedules nobody, and the lane does not park") {
   lane l;
   item a;

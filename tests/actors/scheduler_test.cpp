@@ -144,6 +144,31 @@ class insisting : public coppice::actor<note> {
   coppice::ref<note> next_;
 };
 
+struct numbers {
+  std::vector<int> seen;  ///< written by the one worker
+  tally written;
+};
+struct write_number {
+  std::shared_ptr<numbers> into;
+};
+
+/// Writes its number, and passes the event on to each of `next`.
+class numbered : public coppice::actor<write_number, ping> {
+ public:
+  numbered(int number, std::vector<coppice::ref<write_number>> next)
+      : number_(number), next_(std::move(next)) {}
+  void on(const write_number& w) {
+    for (const auto& each : next_) send(each, w);
+    w.into->seen.push_back(number_);
+    w.into->written.add();
+  }
+  pong on(const ping&) { return {number_}; }
+
+ private:
+  int number_;
+  std::vector<coppice::ref<write_number>> next_;
+};
+
 /// Has more events than a slice takes, and at the first wakes one that blocks until all are done.
 struct work {
   shared_tally done;
@@ -252,6 +277,23 @@ TEST_CASE("an event from outside is handled within 256 events of a pair that pla
       CHECK(handled_at <= sent_at + 256);
     }
   }
+}
+
+TEST_CASE("one worker runs the idle receivers of one-way messages in the order of sending") {
+  coppice::system system{{.workers = 1, .spare_workers = 0}};
+  coppice::outside from_outside{system};
+  std::vector<coppice::ref<write_number>> receivers;
+  for (int i = 1; i <= 4; ++i) {
+    const auto each = system.spawn<numbered>({.id = "n" + std::to_string(i)}, i,
+                                             std::vector<coppice::ref<write_number>>{});
+    REQUIRE(from_outside.ask(each, ping{0}, hang));
+    receivers.emplace_back(each);
+  }
+  const auto sender = system.spawn<numbered>({.id = "sender"}, 0, receivers);
+  const auto all = std::make_shared<numbers>();
+  from_outside.send(sender, write_number{all});
+  REQUIRE(all->written.wait_for(5));
+  CHECK(all->seen == std::vector{0, 1, 2, 3, 4});
 }
 
 TEST_CASE("an event in the slot behind a handler that blocks is run by another worker") {
