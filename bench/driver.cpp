@@ -109,6 +109,7 @@ constexpr target targets[] = {
     {"queue_put", {}, {}, 0.8},
     {"queue_through", {}, {}, 0.4},
     {"increments", {}, {}, 2.0},
+    {"increments_cluster", {}, {}, 0.7},
     {"beside_large", {}, {}, 0.9},
     {"beside_large_cluster", {}, {}, 0.9},
     {"quorum_increments", {}, {}, 0.4},
