@@ -37,7 +37,7 @@ class worker_limit {
     if (!is_flood || (limit_ != none && trial_ == trial::off && rate < lowest_share * rate_))
       lift();
     else if (trial_ != trial::off) end_trial(rate);
-    else if (--wait_ == 0) begin_trial(seen.workers, rate);
+    else if (--wait_ == 0 || rate < collapsed_share * rate_) begin_trial(seen.workers, rate);
     ticks_with_limit_ = limit_ == none ? 0 : std::min(ticks_with_limit_ + 1, min_interval);
     return limit_;
   }
@@ -49,6 +49,9 @@ class worker_limit {
   static constexpr double least_gain = 1.05;
   /// Below this share of the rate that justified the limit, the work has changed.
   static constexpr double lowest_share = 0.75;
+  /// Below this share of the rate at the last trial, the next one is due. The operating system may
+  /// have moved a worker to a distant core.
+  static constexpr double collapsed_share = 0.5;
 
   void begin_trial(std::uint32_t workers, double rate) noexcept {
     wait_ = 1;

@@ -76,6 +76,12 @@ TEST_CASE("the worker limit ends when a flood of the same rate begins to scale")
   CHECK(workers.run(scaling, 1'000)[2] >= 990);
 }
 
+TEST_CASE("fewer workers are tried at once when the rate of all workers collapses") {
+  limited_workers workers;
+  (void)workers.run({{1, 20.0}, {2, 30.0}}, 1'000);
+  CHECK(workers.run({{1, 20.0}, {2, 5.0}}, 100)[1] >= 95);
+}
+
 TEST_CASE("a worker limit that has lasted returns at once for the next flood") {
   const worker_rates flood{{1, 20.0}, {2, 5.0}};
   limited_workers workers;
