@@ -64,7 +64,7 @@ void scheduler::worker::exec_later(caf::resumable* job) {
 }
 
 [[gnu::flatten]] void scheduler::worker::exec_in_turn(caf::resumable* actor) {
-  if (!has_filled_slot_ || !queue.peek_next()) return exec_later(actor);
+  if (!has_filled_slot_ || displacing_streaks_ > 0 || !queue.peek_next()) return exec_later(actor);
   queue_displaced(actor, static_cast<shell*>(actor));
 }
 
@@ -245,7 +245,8 @@ caf::resumable* scheduler::worker::next_behind_slot() {
     if (streak_ < slot_streak && !queue.ring_empty()) return job;
     share(job);
   }
-  streak_ = 0;
+  if (std::exchange(streak_, 0) >= slot_streak) displacing_streaks_ = queue.capacity;
+  else if (displacing_streaks_ > 0) --displacing_streaks_;
   for (;;) {
     if (owner_.stopping_.load(std::memory_order_acquire) ||
         abandoned.load(std::memory_order_relaxed))

@@ -96,6 +96,9 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   search_budget search_budget_;
   early_wake early_wake_;
   socket_turns turns_;
+  /// For one round of the ring after a streak has reached its limit, `exec_in_turn` displaces too.
+  /// Otherwise a server's first client would keep the slot, and the others would hardly get a turn.
+  std::size_t displacing_streaks_ = 0;
   bool has_filled_slot_ = false;  ///< in the running job
   bool is_serving_ = false;  ///< it runs the tasks of sockets
   thread_run_clock clock_;
