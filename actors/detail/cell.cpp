@@ -425,7 +425,8 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       mark(this);
       continue;
     }
-    if (!x && !has_stepped) {
+    // The hint puts the handler's call before the epilogue, which a throw would have to decode.
+    if (!x && !has_stepped) [[unlikely]] {
       had_backlog_ = false;
       if (is_shedding()) [[unlikely]]
         note_idle();
