@@ -65,11 +65,12 @@ class lane {
   /// The same, or `held`: the actor was parked, and `x` has bypassed the stack. The caller is then
   /// the consumer until it schedules the actor, and must add `x` to the nodes that were taken. That
   /// saves the atomic operation of a `take`. The exchange acquires what the last consumer released
-  /// in `park`, and the run queue publishes `x` to the next one.
+  /// in `park`, and the run queue publishes `x` to the next one. Beside other held nodes, `x` is
+  /// pushed, because the consumer would have to sort them all again.
   outcome push_or_hold(node* x, bool counted, std::uint32_t limit) noexcept {
     std::uint64_t seen = parked;  // which implies an empty stack
     if (word_.load(std::memory_order_relaxed) != parked ||
-        (counted && held_.load(std::memory_order_relaxed) >= limit) ||
+        held_.load(std::memory_order_relaxed) > 0 || (counted && limit == 0) ||
         !word_.compare_exchange_strong(seen, 0, std::memory_order_acq_rel,
                                        std::memory_order_relaxed))
       return push(x, counted, limit);

@@ -100,17 +100,21 @@ TEST_CASE("a node for a parked lane is held and counted, and later ones are push
   CHECK(l.depth() == 2);
 }
 
-TEST_CASE("a parked lane that is full or refuses holds no node") {
+TEST_CASE("a parked lane holds no node if it is full, refuses, or already holds others") {
   lane l;
   item a;
   l.signal();
   l.take_signal();
-  SUBCASE("full") {
-    l.returned(limit);
+  SUBCASE("a limit of zero") {
     REQUIRE(l.park());
-    CHECK(l.push_or_hold(&a, true, limit) == lane::outcome::full);
-    CHECK(l.push_or_hold(&a, false, limit) == lane::outcome::held);
-    CHECK(l.depth() == limit);
+    CHECK(l.push_or_hold(&a, true, 0) == lane::outcome::full);
+    CHECK(l.push_or_hold(&a, false, 0) == lane::outcome::held);
+    CHECK(l.depth() == 0);
+  }
+  SUBCASE("others are held") {
+    l.returned(1);
+    REQUIRE(l.park());
+    CHECK(l.push_or_hold(&a, true, limit) == lane::outcome::wake);
   }
   SUBCASE("stopped") {
     l.refuse_stopped();
