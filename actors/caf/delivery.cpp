@@ -116,8 +116,10 @@ class delivery::unit final : public execution_unit {
     }
   }
 
-  /// The jobs of a batch share their writes to other nodes. False: nothing was left to do.
+  /// The jobs of a batch share their writes to other nodes. False: the turn has ended.
   bool run_next() {
+    // The next job may be the one for which that worker was woken, and may block.
+    if (!ours_->all_asleep()) return false;
     if (this_worker.after && !is_batch_) end_of_slice();
     if (caf::resumable* job = nullptr; ours_->take_injected({&job, 1}) > 0) run_job(*job);
     else if (this_worker.after) end_of_slice();

@@ -47,6 +47,27 @@ class worker : public actor<work> {
   }
 };
 
+/// Has another thread send an event to `other`, and returns right after that.
+class delegating_worker : public actor<work> {
+ public:
+  delegating_worker(coppice::system* home, ref<work> other)
+      : home_(home), other_(std::move(other)) {}
+  void on(const work& w) {
+    is_sent_ = false;
+    sender_ = std::jthread{[this, w] {
+      outside{*home_}.send(other_, w);
+      is_sent_ = true;
+    }};
+    while (!is_sent_) std::this_thread::yield();
+  }
+
+ private:
+  coppice::system* home_;
+  ref<work> other_;
+  std::atomic<bool> is_sent_{false};
+  std::jthread sender_;
+};
+
 struct stall_watch final : observer {
   void on_stall(const stall& s) noexcept override {
     std::lock_guard lock{guard};
@@ -167,6 +188,19 @@ TEST_CASE("workers run the rest of a batch whose first handler blocks the thread
     go_on.set_value();
     return blocks_there;
   }));
+}
+
+TEST_CASE("the thread that polls leaves an actor to the worker that was woken for it") {
+  stage s;
+  const ref<work> local = s.home.spawn<worker>({.id = "local"});
+  const auto first = s.home.spawn<delegating_worker>({.id = "first"}, &s.home, local);
+  int taken = 0;
+  for (int i = 0; i < 200; ++i) {
+    REQUIRE(s.runs_one_itself(local));
+    taken += s.arrives(first).get() == "coppice-wire" ? 1 : 0;
+  }
+  // A worker that is about to take its last look at the queues already counts as asleep.
+  CHECK(taken <= 4);
 }
 
 TEST_CASE("while an actor blocks there, what comes in goes on, and other actors do on workers") {
