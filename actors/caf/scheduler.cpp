@@ -225,6 +225,8 @@ void scheduler::limit_workers() {
     seen.has_long_job = seen.has_long_job || (epoch == w.seen_epoch && (epoch & 1));
   }
   const std::uint32_t most = limit_.on_tick(seen);
+  if (limit_.is_flood() != is_flood_.load(std::memory_order_relaxed))
+    is_flood_.store(limit_.is_flood(), std::memory_order_relaxed);
   if (most == worker_limit::none && max_awake_.load() == worker_limit::none) return;
   max_awake_.store(most);
   const std::uint64_t sleeping = sleepers_.load();

@@ -166,6 +166,7 @@ class scheduler final : public scheduler_base, private io_workers {
   std::thread clock_thread_;
   parker clock_parker_;
   std::atomic<bool> clock_asleep_{false};
+  std::atomic<bool> is_flood_{false};  ///< a hint, of `worker_limit`
 
   std::array<std::atomic<worker*>, max_workers> workers_{};
   std::atomic<std::size_t> count_{0};

@@ -64,7 +64,9 @@ void scheduler::worker::exec_later(caf::resumable* job) {
 }
 
 [[gnu::flatten]] void scheduler::worker::exec_in_turn(caf::resumable* actor) {
-  if (!has_filled_slot_ || displacing_streaks_ > 0 || !queue.peek_next()) return exec_later(actor);
+  if (!has_filled_slot_ || !owner_.is_flood_.load(std::memory_order_relaxed) ||
+      displacing_streaks_ > 0 || !queue.peek_next())
+    return exec_later(actor);
   queue_displaced(actor, static_cast<shell*>(actor));
 }
 

@@ -33,14 +33,17 @@ class worker_limit {
   std::uint32_t on_tick(const sample& seen) noexcept {
     const double rate = static_cast<double>(seen.messages) /
                         (std::chrono::duration<double>{seen.elapsed} / seen.short_message);
-    const bool is_flood = !seen.has_long_job && seen.workers > 0 && rate >= seen.workers;
-    if (!is_flood || (limit_ != none && trial_ == trial::off && rate < lowest_share * rate_))
+    is_flood_ = !seen.has_long_job && seen.workers > 0 && rate >= seen.workers;
+    if (!is_flood_ || (limit_ != none && trial_ == trial::off && rate < lowest_share * rate_))
       lift();
     else if (trial_ != trial::off) end_trial(rate);
     else if (--wait_ == 0 || rate < collapsed_share * rate_) begin_trial(seen.workers, rate);
     ticks_with_limit_ = limit_ == none ? 0 : std::min(ticks_with_limit_ + 1, min_interval);
     return limit_;
   }
+
+  /// Whether the messages of the last tick were short.
+  bool is_flood() const noexcept { return is_flood_; }
 
  private:
   enum class trial : std::uint8_t { off, fewer, all };
@@ -85,6 +88,7 @@ class worker_limit {
   void back_off() noexcept { wait_ = interval_ = std::min(4 * interval_, max_interval); }
 
   std::uint32_t limit_ = none, limit_before_ = none;
+  bool is_flood_ = false;
   trial trial_ = trial::off, last_trial_ = trial::off;
   double rate_ = 0;  ///< in messages per `short_message`, before the trial or with the kept limit
   std::uint32_t interval_ = min_interval, wait_ = 1;

@@ -21,8 +21,8 @@ class scheduler::worker final : public execution_unit, private extra_slices::run
   result<void> begin();
   /// Called by the running job: the new job runs next, and the one it displaces goes to the ring.
   void exec_later(caf::resumable* job) override;
-  /// The same, but it queues behind an actor that the running job has already woken. That saves an
-  /// atomic operation, and lets further messages for a popular receiver gather.
+  /// The same, but in a flood it queues behind an actor that the running job has already woken.
+  /// That saves an atomic operation, and lets further messages for a popular receiver gather.
   void exec_in_turn(caf::resumable* actor) override;
   void on_backlog(cell& receiver) override;
   void on_earlier_work(std::chrono::milliseconds took, std::chrono::milliseconds ago) override {

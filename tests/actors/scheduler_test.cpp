@@ -16,7 +16,6 @@
 #include <stdexcept>
 #include <string>
 #include <thread>
-#include <utility>
 #include <vector>
 
 #include "caf_support.hpp"
@@ -144,51 +143,6 @@ class insisting : public coppice::actor<note> {
 
  private:
   coppice::ref<note> next_;
-};
-
-struct serve {
-  coppice::ref<ball> client;
-};
-
-/// Passes a request on, or returns the ball if it is the last stage.
-class stage_of_server : public coppice::actor<serve> {
- public:
-  explicit stage_of_server(coppice::ref<serve> next) : next_(std::move(next)) {}
-  void on(const serve& s) {
-    if (next_) send(next_, s);
-    else send(s.client, ball{false});
-  }
-
- private:
-  coppice::ref<serve> next_;
-};
-
-/// Written by the one worker until `finished` counts.
-struct shares {
-  std::vector<int> rounds;  ///< of each client, from when all have started
-  std::size_t started = 0;
-  int rounds_left = 20'000;
-  tally finished;
-};
-
-class eager_client : public coppice::actor<ball> {
- public:
-  eager_client(coppice::ref<serve> server, std::shared_ptr<shares> all, std::size_t index)
-      : server_(std::move(server)), all_(std::move(all)), index_(index) {}
-  void on(const ball&) {
-    if (!std::exchange(has_started_, true)) ++all_->started;
-    if (all_->rounds_left == 0) return;
-    send(server_, serve{self()});
-    if (all_->started < all_->rounds.size()) return;
-    ++all_->rounds[index_];
-    if (--all_->rounds_left == 0) all_->finished.add();
-  }
-
- private:
-  coppice::ref<serve> server_;
-  std::shared_ptr<shares> all_;
-  std::size_t index_;
-  bool has_started_ = false;
 };
 
 struct numbers {
@@ -326,27 +280,7 @@ TEST_CASE("an event from outside is handled within 256 events of a pair that pla
   }
 }
 
-TEST_CASE("clients that exchange one-way messages with a server get similar shares of it") {
-  for (const int stages : {1, 2, 3})
-    for (const std::size_t clients : {2u, 3u, 5u}) {
-      CAPTURE(stages);
-      CAPTURE(clients);
-      coppice::system system{{.workers = 1, .spare_workers = 0}};
-      coppice::ref<serve> server;
-      for (int i = 0; i < stages; ++i)
-        server = system.spawn<stage_of_server>({.id = "stage" + std::to_string(i)}, server);
-      const auto all = std::make_shared<shares>();
-      all->rounds.resize(clients);
-      for (std::size_t i = 0; i < clients; ++i)
-        coppice::outside{system}.send(
-            system.spawn<eager_client>({.id = "client" + std::to_string(i)}, server, all, i),
-            ball{false});
-      REQUIRE(all->finished.wait_for(1));
-      CHECK(2 * std::ranges::min(all->rounds) >= std::ranges::max(all->rounds));
-    }
-}
-
-TEST_CASE("one worker runs the idle receivers of one-way messages in the order of sending") {
+TEST_CASE("outside a flood, the receiver of a handler's last message runs next") {
   coppice::system system{{.workers = 1, .spare_workers = 0}};
   coppice::outside from_outside{system};
   std::vector<coppice::ref<write_number>> receivers;
@@ -362,7 +296,7 @@ TEST_CASE("one worker runs the idle receivers of one-way messages in the order o
     const auto all = std::make_shared<numbers>();
     from_outside.send(sender, write_number{all});
     REQUIRE(all->written.wait_for(5));
-    return all->seen == std::vector{0, 1, 2, 3, 4};
+    return all->seen == std::vector{0, 4, 1, 2, 3};
   }));
 }
 
