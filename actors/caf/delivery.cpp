@@ -118,9 +118,9 @@ class delivery::unit final : public execution_unit {
 
   /// The jobs of a batch share their writes to other nodes. False: the turn has ended.
   bool run_next() {
-    // The next job may be the one for which that worker was woken, and may block.
-    if (!ours_->all_asleep()) return false;
     if (this_worker.after && !is_batch_) end_of_slice();
+    // The next job may be the one for which a worker was woken, and may block.
+    if (!ours_->all_asleep()) return false;
     if (caf::resumable* job = nullptr; ours_->take_injected({&job, 1}) > 0) run_job(*job);
     else if (this_worker.after) end_of_slice();
     else return ours_->run_socket_task();
