@@ -23,7 +23,7 @@ struct posted_call : control_node {
 /// starts, waits or stops. After its end they are discarded, so they may refer to the actor.
 class incarnation_ref {
  public:
-  explicit incarnation_ref(cell& of) noexcept : cell_(&of), incarnation_(of.incarnation()) {}
+  explicit incarnation_ref(cell& of) noexcept : incarnation_(of.incarnation()), cell_(&of) {}
 
   /// Any thread.
   template <class F>
@@ -53,8 +53,9 @@ class incarnation_ref {
     F body;
   };
 
-  cell_ptr cell_;
+  // Read before `cell_` tests its pointer, or an optimizing g++ warns of a load through null.
   std::uint32_t incarnation_;
+  cell_ptr cell_;
 };
 
 }  // namespace coppice::detail
