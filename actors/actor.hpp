@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include <coppice/actors/ask.hpp>
+#include <coppice/actors/detail/argument_list.hpp>
 #include <coppice/actors/detail/class_warnings.hpp>
 
 /// What a user writes: a class derived from `actor<Events...>` with one `on` per event.
@@ -501,26 +502,15 @@ struct factory {
   static_assert((std::is_copy_constructible_v<As> && ...),
                 "coppice: constructor arguments are copied into each incarnation; share what "
                 "cannot be copied");
-  std::tuple<As...> arguments;
-
-  template <std::size_t... Index>
-  void copy_into(void* where, std::index_sequence<Index...>) const {
-    static_assert(std::is_constructible_v<T, const As&...>,
-                  "coppice: the actor cannot be constructed from these arguments");
-    ::new (where) T(std::get<Index>(arguments)...);
-  }
-  template <std::size_t... Index>
-  void move_into(void* where, std::index_sequence<Index...>) {
-    ::new (where) T(std::move(std::get<Index>(arguments))...);
-  }
+  argument_list<As...> arguments;
 
   static void construct(const void* self, void* where) {
-    static_cast<const factory*>(self)->copy_into(where, std::index_sequence_for<As...>{});
+    static_cast<const factory*>(self)->arguments.template copy_into<T>(where);
   }
   /// What the constructor takes by value is moved there instead of being kept twice.
   static void construct_once(void* self, void* where) {
     if constexpr (std::is_constructible_v<T, As...>)
-      static_cast<factory*>(self)->move_into(where, std::index_sequence_for<As...>{});
+      static_cast<factory*>(self)->arguments.template move_into<T>(where);
     else construct(self, where);
   }
   static void move(void* from, void* to) noexcept {

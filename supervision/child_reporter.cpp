@@ -165,7 +165,7 @@ void pass_report(decision& to, report_kind kind, child_index index, const cell* 
 const supervisor_place* place_of_supervisor(const cell& x) noexcept {
   using made_by = factory<supervisor, supervisor_place, supervisor::builder>;
   if (!x.type().child_report || !x.type().is_same_class(actor_type_of<supervisor>)) return nullptr;
-  return &std::get<supervisor_place>(static_cast<const made_by*>(x.arguments())->arguments);
+  return &argument_at<0>(static_cast<const made_by*>(x.arguments())->arguments);
 }
 
 const cell& root_above(const cell& x) noexcept {

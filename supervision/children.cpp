@@ -371,6 +371,25 @@ dynamic_spec children::keyed_spec(const group_spec& spec) const {
           .child = detail::copy_spec(spec, 1)};
 }
 
+detail::keyed_setup children::prepare_keyed(const detail::actor_type& type,
+                                            const detail::factory_type& made_by,
+                                            const group_spec& spec, std::uint32_t always,
+                                            bool alone, bool is_queue) const {
+  const dynamic_spec of = keyed_spec(spec);
+  detail::supervisor_place place = dynamic_place(of, type, made_by);
+  place.named = true;
+  place.book->max_wait = spec.max_wait;
+  return {std::move(place),
+          dynamic_builder(of),
+          {spec.most, spec.idle, copies_here(spec) > 0, always, alone, is_queue, spec.rank}};
+}
+
+detail::cell* children::add_keyed_cell(const detail::actor_type& type, detail::factory_ref made_by,
+                                       const group_spec& spec, const detail::keyed_setup& setup) {
+  const child_spec own = detail::as_supervisor(keyed_spec(spec).own);
+  return declare_group(add_cell(type, made_by, own, setup.place.book), spec, setup.limits.alone);
+}
+
 void children::check_names(const group_spec& spec,
                            std::span<const event_type* const> events) const {
   if (detail::context_of(parent_).nodes <= 1) return;

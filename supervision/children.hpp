@@ -260,8 +260,8 @@ class children {
     const auto from = std::make_shared<const made_by>(made_by{{std::forward<As>(arguments)...}});
     const auto build = [spec, here = copies_here(spec), from](children& copies) {
       for (std::uint32_t n = 1; n <= here; ++n)
-        std::apply([&](const auto&... as) { copies.add<T>(detail::copy_spec(spec, n), as...); },
-                   from->arguments);
+        from->arguments.apply(
+            [&](const auto&... as) { copies.add<T>(detail::copy_spec(spec, n), as...); });
     };
     const auto make_extra = [from] {
       const auto own = std::make_shared<made_by>(*from);
@@ -326,8 +326,8 @@ class children {
     constexpr const detail::actor_type& type = detail::keyed_type_of<T, made>;
     check_names(spec, type.events.first(
                           T::template events<detail::keyed_events<made>::template of>::keyed));
-    detail::cell* const group =
-        add_keyed<made>(type, of, std::tuple<std::decay_t<As>...>{std::forward<As>(arguments)...});
+    detail::cell* const group = add_keyed<made>(
+        type, of, detail::argument_list<std::decay_t<As>...>{std::forward<As>(arguments)...});
     if constexpr (made::has_inbox) T::durable_turns::template declare<T>(*group, spec, false);
     return detail_ref::make<keyed_ref<T>>(group);
   }
@@ -357,7 +357,7 @@ class children {
         "coppice: include <coppice/runtime/single/single.hpp> to use a single");
     detail::cell* const group =
         add_keyed<made>(detail::keyed_type_of<T, made>, made::fitted(parent_, spec),
-                        std::tuple<std::decay_t<As>...>{std::forward<As>(arguments)...});
+                        detail::argument_list<std::decay_t<As>...>{std::forward<As>(arguments)...});
     if constexpr (made::has_inbox) T::durable_turns::template declare<T>(*group, spec, true);
     return detail_ref::make<single_ref<T>>(group);
   }
@@ -711,6 +711,12 @@ class children {
   template <class Made, class Arguments>
   detail::cell* add_keyed(const detail::actor_type& type, const group_spec& spec,
                           Arguments arguments);
+  /// For the last three parameters see `keyed_limits`.
+  detail::keyed_setup prepare_keyed(const detail::actor_type& type,
+                                    const detail::factory_type& made_by, const group_spec& spec,
+                                    std::uint32_t always, bool alone, bool is_queue) const;
+  detail::cell* add_keyed_cell(const detail::actor_type& type, detail::factory_ref made_by,
+                               const group_spec& spec, const detail::keyed_setup& setup);
 
   [[noreturn]] void refuse_empty(std::string_view id) const;
   /// A builder that runs later must not refer to variables of the functions that run now. That is
@@ -754,24 +760,15 @@ dynamic_ref<E> children::dynamic(const dynamic_spec& spec, const F& build) {
 template <class Made, class Arguments>
 detail::cell* children::add_keyed(const detail::actor_type& type, const group_spec& spec,
                                   Arguments arguments) {
-  using made_of =
-      detail::factory<Made, detail::supervisor_place, builder, detail::keyed_limits, Arguments>;
   constexpr const detail::factory_type& made_by =
-      detail::factory_type_of<Made, detail::supervisor_place, builder, detail::keyed_limits,
-                              Arguments>;
-  const dynamic_spec of = keyed_spec(spec);
+      detail::factory_type_of<Made, detail::keyed_setup, Arguments>;
   std::uint32_t always = 0;
   if constexpr (requires { Made::actor_class::always; }) always = Made::actor_class::always;
   constexpr bool alone = requires { Made::is_alone; };
   constexpr bool is_queue = detail::is_queue_partition<typename Made::actor_class>;
-  detail::supervisor_place place = dynamic_place(of, type, made_by);
-  place.named = true;
-  place.book->max_wait = spec.max_wait;
-  const detail::keyed_limits limits{spec.most, spec.idle, copies_here(spec) > 0, always, alone,
-                                    is_queue,  spec.rank};
-  made_of factory{{place, dynamic_builder(of), limits, std::move(arguments)}};
-  return declare_group(
-      add_cell(type, {&made_by, &factory}, detail::as_supervisor(of.own), place.book), spec, alone);
+  const detail::keyed_setup setup = prepare_keyed(type, made_by, spec, always, alone, is_queue);
+  detail::factory<Made, detail::keyed_setup, Arguments> factory{{setup, std::move(arguments)}};
+  return add_keyed_cell(type, {&made_by, &factory}, spec, setup);
 }
 
 template <class Made, class Last>

@@ -5,6 +5,8 @@
 
 namespace coppice {
 
+void plan::reserve(std::uint32_t steps) { steps_.reserve(steps); }
+
 plan::step_id plan::add(kind what, std::uint32_t child) {
   steps_.push_back({child & 0x7fff'ffffu, what, 0, 0});
   ++left_;

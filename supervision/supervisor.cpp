@@ -31,6 +31,9 @@ std::string_view supervisor_report::child_type() const noexcept {
 
 namespace detail {
 
+supervision_scope::supervision_scope(supervision_observer* observer) noexcept : watch(observer) {}
+supervision_scope::~supervision_scope() = default;
+
 void supervision_scope::root_is_up() {
   std::lock_guard lock{guard};
   up = true;

@@ -5,6 +5,22 @@
 
 namespace coppice::detail {
 
+void writer::unsigned_integer(std::uint64_t x) {
+  if (x < 0x80) out_.push_back(static_cast<std::byte>(x));
+  else close(unsigned_integer(open(), x));
+}
+
+void writer::raw(std::span<const std::byte> x) { out_.insert(out_.end(), x.begin(), x.end()); }
+
+std::byte* writer::open() {
+  const std::size_t used = out_.size();
+  out_.resize(used + first_room);
+  end_ = out_.data() + out_.size();
+  return out_.data() + used;
+}
+
+void writer::close(const std::byte* at) { out_.resize(static_cast<std::size_t>(at - out_.data())); }
+
 /// The room is filled with zeros, and `close` gives it back. Without a limit, each of many short
 /// runs could cost as much as the whole buffer. The vector's capacity still grows geometrically.
 std::byte* writer::grow(std::byte* at, std::size_t n) {
@@ -18,7 +34,7 @@ std::byte* writer::grow(std::byte* at, std::size_t n) {
 /// What is long is not filled with zeros first.
 std::byte* writer::append(std::byte* at, std::span<const std::byte> x) {
   close(at);
-  out_.insert(out_.end(), x.begin(), x.end());
+  raw(x);
   return open();
 }
 

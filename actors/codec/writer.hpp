@@ -28,16 +28,13 @@ class writer {
   void nil() { close(nil(open())); }
   void boolean(bool x) { close(boolean(open(), x)); }
   void integer(std::int64_t x) { close(integer(open(), x)); }
-  void unsigned_integer(std::uint64_t x) {
-    if (x < 0x80) out_.push_back(static_cast<std::byte>(x));
-    else close(unsigned_integer(open(), x));
-  }
+  void unsigned_integer(std::uint64_t x);
   void real(double x) { close(real(open(), x)); }
   void real(float x) { close(real(open(), x)); }
   void text(std::string_view x) { close(text(open(), x)); }
   void bytes(std::span<const std::byte> x) { close(bytes(open(), x)); }
   /// Values that are encoded already.
-  void raw(std::span<const std::byte> x) { out_.insert(out_.end(), x.begin(), x.end()); }
+  void raw(std::span<const std::byte> x);
   /// `n` values follow.
   void array(std::size_t n) { close(array(open(), n)); }
   /// `n` keys follow, each with its value.
@@ -52,13 +49,8 @@ class writer {
   /// The same again for a run of values: `open` makes room, each call takes the place where to
   /// write and returns the next one, `close` ends the run. In between the buffer is longer than
   /// what was written, and nobody else may touch it.
-  std::byte* open() {
-    const std::size_t used = out_.size();
-    out_.resize(used + first_room);
-    end_ = out_.data() + out_.size();
-    return out_.data() + used;
-  }
-  void close(const std::byte* at) { out_.resize(static_cast<std::size_t>(at - out_.data())); }
+  std::byte* open();
+  void close(const std::byte* at);
 
   /// The buffer's content before `at`.
   std::span<const std::byte> written(const std::byte* at) const noexcept {

@@ -82,7 +82,7 @@ class keyed_client_router final : public keyed_group {
  public:
   keyed_client_router(const supervisor_place& where, bool is_singleton, bool durable,
                       std::shared_ptr<const client_events> routed)
-      : keyed_group(where, &add_no_children, {0, {}, false, is_singleton ? 1U : 0U, is_singleton},
+      : keyed_group({where, &add_no_children, {0, {}, false, is_singleton ? 1U : 0U, is_singleton}},
                     durable, nullptr, nullptr),
         is_singleton_(is_singleton),
         routed_(std::move(routed)) {}

@@ -43,7 +43,7 @@ void add_settings(app_table& to, const item& table, const std::string& table_pat
     }
     const std::string path = table_path + '.' + escaped(name, escape_style::line);
     const auto* const list = std::get_if<std::vector<item>>(&each.value.is);
-    app_setting setting{.is_list = list != nullptr, .where = wrong.located(each.at, path)};
+    app_setting setting{list != nullptr, wrong.located(each.at, path)};
     if (!list) add_scalar(setting, each.value, path, wrong);
     else
       for (const item& element : *list) add_scalar(setting, element, path, wrong);
@@ -108,6 +108,18 @@ std::optional<app_table> parse_app_text(std::string_view text) {
   add_settings(read, root->entries.front().value, "app", "", wrong);
   if (!wrong.none()) return std::nullopt;
   return read;
+}
+
+app_setting::app_setting(bool as_list, std::string location)
+    : is_list(as_list), where(std::move(location)) {}
+app_setting::app_setting(const app_setting& other) = default;
+app_setting::app_setting(app_setting&& other) noexcept = default;
+app_setting& app_setting::operator=(const app_setting& other) = default;
+app_setting& app_setting::operator=(app_setting&& other) noexcept = default;
+app_setting::~app_setting() = default;
+
+bool app_setting::operator==(const app_setting& other) const {
+  return values == other.values && is_list == other.is_list;
 }
 
 }  // namespace coppice::detail

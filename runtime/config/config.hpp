@@ -75,14 +75,20 @@ namespace detail {
 /// The value of one key in an `[app]` table. Only the program knows which type it must have.
 struct app_setting {
   using scalar = std::variant<bool, std::int64_t, double, std::string>;
-  std::vector<scalar> values{};  ///< exactly one, unless it is a list
-  bool is_list = false;
-  std::string where{};  ///< for messages: "cluster.toml:7:1: app.port"
+
+  app_setting(bool as_list, std::string location);
+  app_setting(const app_setting& other);
+  app_setting(app_setting&& other) noexcept;
+  app_setting& operator=(const app_setting& other);
+  app_setting& operator=(app_setting&& other) noexcept;
+  ~app_setting();
+
+  std::vector<scalar> values;  ///< exactly one, unless it is a list
+  bool is_list;
+  std::string where;  ///< for messages: "cluster.toml:7:1: app.port"
 
   /// Moving a key to another line changes no setting.
-  bool operator==(const app_setting& other) const {
-    return values == other.values && is_list == other.is_list;
-  }
+  bool operator==(const app_setting& other) const;
 };
 
 /// By key, with `_` in place of `-`.

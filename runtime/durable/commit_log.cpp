@@ -3,6 +3,13 @@
 
 namespace coppice::detail {
 
+void commit_log::add(commit_id stored) { confirmed_.push_back(stored); }
+
+bool commit_log::has_only(std::uint64_t writer) const noexcept {
+  return std::all_of(confirmed_.begin(), confirmed_.end(),
+                     [writer](const commit_id& x) { return x.writer == writer; });
+}
+
 bool commit_log::contains(const commit_id& x) const noexcept {
   return std::find(confirmed_.begin(), confirmed_.end(), x) != confirmed_.end();
 }

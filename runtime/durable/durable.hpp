@@ -63,7 +63,7 @@ inline constexpr bool is_interleaved_event = bare<E>::interleaved;
 template <class State>
 state_codec codec_for(State& state, bool allows_stale_reads) {
   return {&state,
-          [](const void* x, writer& to) { detail::encode(to, *static_cast<const State*>(x)); },
+          &encode_erased<State>,
           [](void* x, reader& from) { return detail::decode(from, *static_cast<State*>(x)); },
           &try_decode_state<State>,
           schema_of<State>(),

@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/base/older_errors_private.hpp>
@@ -83,6 +84,17 @@ bool has_known_event(persister& of, const idempotency_record& row) {
 
 // ---- before the handler -------------------------------------------------------------------------
 
+idempotent_event::idempotent_event(const event_type& of_type, const schema& of_schema,
+                                   std::string key, erased_value event)
+    : type(of_type), own(of_schema), idempotency_key(std::move(key)) {
+  if (idempotency_key.empty()) return;
+  writer to{fields};
+  event.encode(to);
+  failure = to.failure();
+}
+
+idempotent_event::~idempotent_event() = default;
+
 idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, const schema& reply,
                                  key_reader key_of)
     : persister_(of),
@@ -148,15 +160,19 @@ void idempotent_turn::look_ahead(key_lookahead& ahead, key_reader key_of) {
 
 void idempotent_turn::look_up(std::string prefix) {
   reading_ = std::move(prefix);
-  const store::look rows = *question();
+  const store::look rows = rows_with(reading_);
   const auto found = persister_.uncommitted_rows({rows.from, rows.to});
   for (auto row = found.rbegin(); row != found.rend(); ++row)
     if (!is_of_other_use(**row)) return take_row(*row);
 }
 
-std::optional<store::look> idempotent_turn::question() const {
-  if (reading_.empty()) return std::nullopt;
-  return rows_with(reading_);
+task<> idempotent_turn::read_rows() {
+  while (must_read()) {
+    auto asked = detail_asked::make(persister_.here(), detail_ref::get(persister_.store_address()),
+                                    rows_with(reading_), longest_wait.count());
+    const auto found = co_await asked;
+    take(found.value());
+  }
 }
 
 store::look idempotent_turn::rows_with(const std::string& prefix) const {
@@ -269,14 +285,14 @@ void idempotent_turn::refuse(const error& why) {
   stored_ = {{}, static_cast<std::uint8_t>(why.code()), why.why()->what, why.why()->kind};
 }
 
-std::optional<error> idempotent_turn::stored_error() const {
+result<void> idempotent_turn::stored_outcome() const {
   if (stored_->code != 0)
     return error{static_cast<errc>(stored_->code),
                  older_errors::from_row(stored_->kind, stored_->reply)};
-  if (stored_->reply_shape.empty()) return std::nullopt;
+  if (stored_->reply_shape.empty()) return {};
   const std::string conflict =
       schema_conflict({stored_->reply_shape, stored_->reply_names}, reply_schema_);
-  if (conflict.empty()) return std::nullopt;
+  if (conflict.empty()) return {};
   return unreadable_reply(conflict);
 }
 
@@ -285,7 +301,7 @@ error idempotent_turn::unreadable_reply(const std::string& why) {
           "the request was executed, but this build cannot read its reply: " + why};
 }
 
-std::optional<error> idempotent_turn::late_refusal() const {
+result<void> idempotent_turn::may_still_run() const {
   const cell& here = persister_.here();
   running_message message = here.current_message();
   const bool is_asked = message.envelope->type->kind == node_kind::request;
@@ -295,9 +311,9 @@ std::optional<error> idempotent_turn::late_refusal() const {
     return error{errc::timeout, "the request has expired while it waited for the store",
                  here.path()};
   // A one-way message was screened on arrival, where it could wait.
-  if (!here.home().is_screening || (!is_asked && !persister_.stored_in_turn())) return std::nullopt;
+  if (!here.home().is_screening || (!is_asked && !persister_.stored_in_turn())) return {};
   std::optional<error> why = here.home().screen->refusal_of(here, message);
-  if (!why) return why;
+  if (!why) return {};
   return error_access::of(*why) == execution::declined ? *why : error_access::refusal(*why);
 }
 
@@ -326,8 +342,18 @@ deferral_scope tag_deferred_event(persister& from, const idempotent_event& event
            .is_own_request = handled.is_own_request}};
 }
 
-void idempotent_turn::remember_reply(std::span<const std::byte> bytes, const char* failure) {
-  if (failure)
+bool idempotent_turn::is_new() const noexcept { return !stored_; }
+
+std::span<const std::byte> idempotent_turn::stored_bytes() const noexcept {
+  return std::as_bytes(std::span{stored_->reply});
+}
+
+void idempotent_turn::remember_reply(erased_value reply) {
+  if (unanswered_.empty()) return;
+  std::vector<std::byte> bytes;
+  writer to{bytes};
+  reply.encode(to);
+  if (const char* const failure = to.failure())
     return write(
         errc::unanswered,
         std::string{"the request was executed, but its reply could not be kept: "} + failure);
@@ -340,7 +366,7 @@ void idempotent_turn::remember_reply(std::span<const std::byte> bytes, const cha
 void idempotent_turn::remember_error(const error& why) {
   constexpr std::size_t max_error_bytes = 4'096;
   const call_mark* const mark = persister_.mark();
-  if (why.code() == errc::later || (mark && mark->delivery) ||
+  if (unanswered_.empty() || why.code() == errc::later || (mark && mark->delivery) ||
       (!is_final(why.code()) && !persister_.has_written()))
     return;
   if (!why.why()) return write(why.code(), {});

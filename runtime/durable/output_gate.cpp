@@ -83,6 +83,28 @@ std::vector<std::byte> failed_outcome(const error& why) {
   return bytes;
 }
 
+std::vector<std::byte> value_outcome(erased_value reply, const schema& own) {
+  std::vector<std::byte> bytes;
+  writer to{bytes};
+  to.unsigned_integer(0);
+  reply.encode(to);
+  if (!to.ok()) return failed_outcome(error{errc::unanswered, to.failure()});
+  to.text(own.shape);
+  to.text(own.names);
+  return bytes;
+}
+
+std::vector<std::byte> deferred_output::outcome() const { return {}; }
+
+deferred_reply_base::~deferred_reply_base() {
+  if (x_)
+    answer_failed(x_, errc::crashed, make_cause("the actor ended before its state was committed"));
+}
+
+node* deferred_reply_base::take_back() noexcept { return std::exchange(x_, nullptr); }
+
+const request* deferred_reply_base::asked() const noexcept { return x_; }
+
 deferred_stored_reply::~deferred_stored_reply() {
   if (x_)
     answer_failed(x_, errc::crashed,

@@ -125,4 +125,8 @@ std::vector<const store::piece*> pending_rows::find_in_indexes(std::span<row_lis
   return found;
 }
 
+void pending_rows::add_to_turn(store::piece row) { turn_.rows.push_back(std::move(row)); }
+
+void pending_rows::add_to_commit(store::piece row) { next_.rows.push_back(std::move(row)); }
+
 }  // namespace coppice::detail

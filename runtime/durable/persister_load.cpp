@@ -3,6 +3,7 @@
 #include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 
+#include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/removed_fields_private.hpp>
@@ -57,14 +58,23 @@ void persister::resolve_last_commit(const commit_log* log, std::uint64_t version
   place_->log = {};
 }
 
-std::optional<store::look> persister::load(const store::record& found) {
+task<> persister::load() {
+  for (std::optional<store::look> question = store::look{record()}; question;) {
+    auto asked = detail_asked::make(here_, detail_ref::get(store_address()), std::move(*question),
+                                    longest_wait.count());
+    auto found = co_await asked;
+    question = take_record(found.value());
+  }
+}
+
+std::optional<store::look> persister::take_record(const store::record& found) {
   update_sharing();
   registry_.background->note_request(here_.now());
   if (place_->rows && !place_->sent.empty())
     if (auto mark =
             marks_.on_inherited_commit(*place_->rows, {here_.now(), shared_}, place_->sent_at)) {
       detail_ref::get(place_->at)->send(new event_node<store::change>(std::move(*mark)));
-      return load_request();  // the read follows the mark
+      return store::look{record()};  // the read follows the mark
     }
   last_request_at_ = here_.now();
   const auto record = parse_record(found.value, dedup_);

@@ -177,6 +177,13 @@ void persister::will_change() {
   erased_ = false;
 }
 
+void persister::add_row(store::piece x) {
+  if (in_turn()) rows_.add_to_turn(std::move(x));
+  else rows_.add_to_commit(std::move(x));
+}
+
+void persister::add_row_to_commit(store::piece x) { rows_.add_to_commit(std::move(x)); }
+
 void persister::erase() {
   will_change();
   erased_ = true;

@@ -60,6 +60,10 @@ std::string_view member_in_signature(std::string_view signature) {
   return signature.substr(signature.rfind(':') + 1);
 }
 
+void collected_names::add_field(std::string_view name) { fields.push_back(name); }
+
+void collected_names::add_integer(const enum_table* names) { enums.push_back(names); }
+
 const schema* new_schema(const schema_source& from) {
   const auto make = [&from](const enclosing* around) {
     std::string shape;

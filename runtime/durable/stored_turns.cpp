@@ -53,6 +53,10 @@ error report_missing_zone(cell& here, std::string_view zone) {
 
 }  // namespace
 
+stored_turns::stored_turns(persister& owner, const outbox_ledger& ledger,
+                           consumer_scope scope) noexcept
+    : owner_(owner), ledger_(ledger), scope_(scope) {}
+
 bool stored_turns::intercept(stored_request* x) {
   return owner_.intercept(x) || (!x->value.reminder.empty() && intercept_reminder(x));
 }

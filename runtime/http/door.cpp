@@ -429,3 +429,11 @@ response door::refuse(const error& why, const detail::request_traits& asked) {
 }
 
 }  // namespace coppice::http
+
+namespace coppice::detail {
+
+dispatch_result dispatch_to_listener(void* object, node* x, cell& here) {
+  return http::door::events<handlers>::dispatch<http::door>(object, x, here);
+}
+
+}  // namespace coppice::detail

@@ -140,3 +140,9 @@ class door : public actor<look_at_door, door_bell> {
 };
 
 }  // namespace coppice::http
+
+namespace coppice::detail {
+dispatch_result dispatch_to_listener(void* object, node* x, cell& here);
+template <>
+inline constexpr dispatch_function dispatch_of<http::door> = &dispatch_to_listener;
+}  // namespace coppice::detail

@@ -294,3 +294,9 @@ class router : public actor<request, detail::client_notice> {
 };
 
 }  // namespace coppice::http
+
+namespace coppice::detail {
+dispatch_result dispatch_to_router(void* object, node* x, cell& here);
+template <>
+inline constexpr dispatch_function dispatch_of<http::router> = &dispatch_to_router;
+}  // namespace coppice::detail

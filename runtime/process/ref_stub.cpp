@@ -15,7 +15,7 @@ class ref_stub : public actor<> {
 using stub_factory = factory<ref_stub, stub_target>;
 
 const stub_target& target_in(const void* made_by) {
-  return std::get<0>(static_cast<const stub_factory*>(made_by)->arguments);
+  return argument_at<0>(static_cast<const stub_factory*>(made_by)->arguments);
 }
 
 void redirect_to_node(const cell& stub, node* x) {

@@ -33,7 +33,7 @@ actor_type replica_host::type_for(const actor_type& own) {
   };
   t.process = &process_registry::usage_of;
   t.served = [](const cell& here) {
-    return std::get<history>(
+    return argument_at<1>(
                static_cast<const factory<replica_host, setup, history>*>(here.arguments())
                    ->arguments)
         ->served();

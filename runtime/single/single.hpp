@@ -160,10 +160,8 @@ class single_group final : public keyed_group {
     }
   };
 
-  single_group(const supervisor_place& where, builder build, const keyed_limits& limits,
-               std::tuple<As...> arguments)
-      : keyed_group(where, std::move(build), limits, is_durable, &make, [](cell&) {}),
-        arguments_(std::move(arguments)) {}
+  single_group(const keyed_setup& setup, argument_list<As...> arguments)
+      : keyed_group(setup, is_durable, &make, [](cell&) {}), arguments_(std::move(arguments)) {}
 
   static group_spec fitted(const cell& parent, group_spec spec) {
     spec.most = 1;
@@ -187,7 +185,7 @@ class single_group final : public keyed_group {
     }
   }
 
-  std::tuple<As...> arguments_;
+  argument_list<As...> arguments_;
 };
 
 }  // namespace detail

@@ -82,15 +82,7 @@ class id_index {
     if (slots_[i].index == none) ++used_;
     slots_[i] = s;
   }
-  void grow() {
-    std::size_t size = 8;
-    while ((size_ + 1) * 8 > size * 5) size *= 2;
-    std::vector<slot> old(size);
-    old.swap(slots_);
-    used_ = 0;
-    for (const slot& s : old)
-      if (s.index < erased) put(s);
-  }
+  void grow();
 
   std::vector<slot> slots_;
   std::size_t used_ = 0;  ///< erased ones among them

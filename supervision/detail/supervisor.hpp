@@ -40,7 +40,8 @@ extern template struct wire_record<delete_child>;
 
 /// What all supervisors of one tree share.
 struct supervision_scope {
-  explicit supervision_scope(supervision_observer* observer) noexcept : watch(observer) {}
+  explicit supervision_scope(supervision_observer* observer) noexcept;
+  ~supervision_scope();
 
   void root_is_up();
   void root_has_ended(const exit_reason& why);
@@ -363,7 +364,11 @@ class dynamic_supervisor : public started_by<E, typename T::address> {
   using supervisor::on;
   void on(E event, reply_slot<reply_of<E>> slot) {
     using made_by = factory<T, As..., E>;
-    made_by factory{std::tuple_cat(fixed_, std::tuple<E>{std::move(event)})};
+    made_by factory = std::apply(
+        [&event](const As&... fixed) {
+          return made_by{{fixed..., std::move(event)}};
+        },
+        fixed_);
     this->start_numbered({&actor_type_of<T>, {&factory_type_of<T, As..., E>, &factory}},
                          {detail_slot::take(slot), &dynamic_supervisor::succeed});
   }

@@ -52,14 +52,20 @@ constexpr tick max_postponing_ms = 3'600'000;
 
 }  // namespace
 
-keyed_group::keyed_group(const supervisor_place& where, builder build, const keyed_limits& limits,
-                         bool durable, maker make, waker wake)
-    : supervisor(where, std::move(build)),
-      limits_(limits),
+keyed_setup::keyed_setup(supervisor_place where, supervisor::builder with,
+                         const keyed_limits& within)
+    : place(std::move(where)), build(std::move(with)), limits(within) {}
+keyed_setup::keyed_setup(const keyed_setup& other) = default;
+keyed_setup::keyed_setup(keyed_setup&& other) noexcept = default;
+keyed_setup::~keyed_setup() = default;
+
+keyed_group::keyed_group(const keyed_setup& setup, bool durable, maker make, waker wake)
+    : supervisor(setup.place, setup.build),
+      limits_(setup.limits),
       has_shards_(durable && context_of(*cell_).is_key_stalled),
       make_(make),
       wake_(wake),
-      router_(context_of(*cell_).nodes > 1 ? new router{*this, limits.runs_here, durable}
+      router_(context_of(*cell_).nodes > 1 ? new router{*this, limits_.runs_here, durable}
                                            : nullptr) {
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };

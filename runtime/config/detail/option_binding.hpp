@@ -2,6 +2,7 @@
 #pragma once
 
 #include <chrono>
+#include <concepts>
 #include <cstdint>
 #include <limits>
 #include <string>
@@ -22,12 +23,13 @@ struct option_period {
   std::uint64_t num = 0, den = 1;
 };
 
+/// The variants have no initialisers, which g++ would instantiate in every program.
 struct option_binding {
   /// The bounds of a number. Every value of the option has the same alternative as these.
-  option_value least{}, most{};
+  option_value least, most;
   option_period period{};  ///< zero unless the values are durations
   bool is_list = false;
-  std::vector<option_value> defaults{};
+  std::vector<option_value> defaults;
   void* variable = nullptr;
   /// The values must be within the bounds, and there must be exactly one unless it is a list.
   void (*assign)(void* variable, const std::vector<option_value>& values) = nullptr;
@@ -68,9 +70,10 @@ struct option_traits<std::chrono::duration<Rep, Period>> {
   }
 };
 
-template <>
-struct option_traits<std::string> {
-  using element = std::string;
+/// A template, so that only a program that uses it instantiates the variant's members.
+template <std::same_as<std::string> T>
+struct option_traits<T> {
+  using element = T;
   static constexpr option_period period{};
   static element least() { return {}; }
   static element most() { return {}; }
@@ -93,8 +96,8 @@ template <option_variable T>
 option_binding bind_option(T& variable, const option_element<T>& least = option_traits<T>::least(),
                            const option_element<T>& most = option_traits<T>::most()) {
   using traits = option_traits<T>;
-  option_binding bound{traits::to_value(least), traits::to_value(most), traits::period};
-  bound.variable = &variable;
+  option_binding bound{
+      traits::to_value(least), traits::to_value(most), traits::period, false, {}, &variable};
   if constexpr (std::is_same_v<T, option_element<T>>) {
     bound.defaults.push_back(traits::to_value(variable));
     bound.assign = [](void* to, const std::vector<option_value>& values) {

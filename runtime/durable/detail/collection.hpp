@@ -33,10 +33,9 @@ std::vector<collection_spec> collection_specs(const std::tuple<Cs...>* all) {
 
 /// Actors of earlier releases may have any other member named `collections`.
 template <class T>
-std::vector<collection_spec> collections_of() {
+void add_collections_of([[maybe_unused]] std::vector<collection_spec>& to) {
   if constexpr (requires { detail::collection_specs(&T::collections); })
-    return detail::collection_specs(&T::collections);
-  else return {};
+    to = detail::collection_specs(&T::collections);
 }
 
 }  // namespace coppice::detail

@@ -32,7 +32,7 @@ class commit_log {
   static constexpr std::chrono::hours retention{12};
 
   /// Adds a commit that the record holds. Oldest first.
-  void add(commit_id stored) { confirmed_.push_back(stored); }
+  void add(commit_id stored);
   /// A commit is about to be sent. It replaces a pending one that the store has refused.
   void begin(commit_id next) noexcept { pending_ = next; }
   /// The store has acknowledged the pending commit.
@@ -53,10 +53,7 @@ class commit_log {
   std::size_t size() const noexcept { return others() - surplus() + (pending_.writer != 0); }
 
   /// Whether no other process can be looking for its commit here, so the record may be deleted.
-  bool has_only(std::uint64_t writer) const noexcept {
-    return std::all_of(confirmed_.begin(), confirmed_.end(),
-                       [writer](const commit_id& x) { return x.writer == writer; });
-  }
+  bool has_only(std::uint64_t writer) const noexcept;
   /// What became of the pending commit, which was sent `age` ago. `found`: the record's log now;
   /// null if this build cannot parse the record.
   verdict judge(const commit_log* found, std::chrono::milliseconds age) const noexcept;

@@ -67,13 +67,14 @@ struct durable_turns {
   /// Registers a group of `T`. Throws unless there is a store.
   template <class T>
   static void check(const cell& parent, const group_spec& spec) {
-    state_type state;
-    std::vector<schema_use> events, replies;
+    stored_types stored;
     if constexpr (!is_queue_partition<T>) {
-      if constexpr (!is_topic_partition<T>) state = type_of_state(static_cast<const T*>(nullptr));
-      T::template events<stored_events>::template list<T>(events, replies);
+      if constexpr (!is_topic_partition<T>)
+        stored.state = type_of_state(static_cast<const T*>(nullptr));
+      T::template events<stored_events>::template list<T>(stored);
     }
-    check(parent, spec, state, events, replies, collections_of<T>());
+    detail::add_collections_of<T>(stored.collections);
+    check(parent, spec, stored);
   }
   /// Makes the group a receiver of outbox messages, and registers the keys of its events.
   template <class T>
@@ -91,13 +92,12 @@ struct durable_turns {
     return actor.state_;
   }
   /// `keyed`: the actor gets the events of one key only.
-  static std::shared_ptr<durable_place> place_of(const cell& group, const std::string& key,
-                                                 bool keyed);
+  static shared_place place_of(const cell& group, const std::string& key, bool keyed);
 
   /// As `detail::factory`, with the place.
   template <class T, class... As>
   struct factory {
-    std::shared_ptr<durable_place> place;
+    shared_place place;
     detail::factory<T, As...> own;
 
     static void construct(const void* self, void* where) {
@@ -110,10 +110,10 @@ struct durable_turns {
     }
     static void destroy(void* self) noexcept { static_cast<factory*>(self)->~factory(); }
     static void return_events(const void* self, cell& here, bool final) noexcept {
-      static_cast<const factory*>(self)->place->return_events(here, final);
+      static_cast<const factory*>(self)->place.get().return_events(here, final);
     }
     static bool has_uncommitted_events(const void* self) noexcept {
-      return static_cast<const factory*>(self)->place->has_uncommitted_events();
+      return static_cast<const factory*>(self)->place.get().has_uncommitted_events();
     }
     static const factory_type record;
   };
@@ -172,10 +172,20 @@ struct durable_turns {
   }
 
  private:
-  static void check(const cell& parent, const group_spec& spec, const state_type& state,
-                    const std::vector<schema_use>& events, const std::vector<schema_use>& replies,
-                    const std::vector<collection_spec>& collections);
-  static void add_use(std::vector<schema_use>& to, const schema_use& use);
+  /// What the actors of a group store.
+  struct stored_types {
+    stored_types();
+    ~stored_types();
+    stored_types(const stored_types&) = delete;
+    stored_types& operator=(const stored_types&) = delete;
+    void add_event(data_role role, const schema& of, std::string_view request = {});
+    void add_remote_reply(const schema& of);
+
+    state_type state;
+    std::vector<schema_use> events, replies;
+    std::vector<collection_spec> collections;
+  };
+  static void check(const cell& parent, const group_spec& spec, const stored_types& stored);
   static void declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic);
   template <class State, class... Es>
   static state_type type_of_state(const durable<State, Es...>*) {
@@ -229,13 +239,13 @@ struct durable_turns {
     using reply = typename E::reply;
     persister& k = object.keeper_;
     idempotent_turn once{k, event, &T::template events<keyed_requests>::template key_of<T>};
-    while (auto question = once.question()) {
-      auto asked = object.actor_base::ask(k.store_address(), std::move(*question), longest_wait);
-      const auto found = co_await asked;
-      once.take(found.value());
+    if (once.must_read()) {
+      auto reading = once.read_rows();
+      co_await reading;
     }
     if (!once.is_new()) co_return once.template stored_reply<reply>();
-    if (std::optional<error> why = once.late_refusal()) co_return std::move(*why);
+    if (const result<void> allowed = once.may_still_run(); !allowed)
+      co_return result<reply>{allowed.error()};
     if constexpr (is_task<decltype(object.on(event))>) {
       auto own = object.on(event);
       auto returned = co_await own;
@@ -265,9 +275,8 @@ struct durable_turns {
   template <class... Es>
   struct stored_events {
     template <class T>
-    static void list([[maybe_unused]] std::vector<schema_use>& to,
-                     [[maybe_unused]] std::vector<schema_use>& replies) {
-      (list_uses<T, Es>(to, replies), ...);
+    static void list([[maybe_unused]] stored_types& to) {
+      (list_uses<T, Es>(to), ...);
     }
     template <class T>
     static dispatch_result handle(T& object, stored_request* x, [[maybe_unused]] cell& here) {
@@ -280,17 +289,16 @@ struct durable_turns {
   };
 
   template <class T, class E>
-  static void list_uses([[maybe_unused]] std::vector<schema_use>& to,
-                        [[maybe_unused]] std::vector<schema_use>& replies) {
+  static void list_uses([[maybe_unused]] stored_types& to) {
     using stored = typename stored_form<E>::type;
-    if constexpr (storable_event<stored>) add_use(to, {data_role::message, &schema_of<stored>()});
+    if constexpr (storable_event<stored>) to.add_event(data_role::message, schema_of<stored>());
     if constexpr (request_event<E> && !wire_name<E>().empty())
-      add_use(replies, {data_role::remote_reply, &schema_of<typename E::reply>()});
+      to.add_remote_reply(schema_of<typename E::reply>());
     if constexpr (runs_once<T, E> && request_event<E>) {
       if constexpr (encodable<E> && encodable<typename E::reply>) {
         const std::string_view request = name_of_event(event_type_of<E>);
-        add_use(to, {data_role::request, &schema_of<E>(), request});
-        add_use(to, {data_role::reply, &schema_of<typename E::reply>(), request});
+        to.add_event(data_role::request, schema_of<E>(), request);
+        to.add_event(data_role::reply, schema_of<typename E::reply>(), request);
       }
     }
   }
@@ -360,15 +368,9 @@ struct durable_turns {
   // ---- the end of a turn, and the actor's lifecycle ---------------------------------------------
   /// Ends the turn of an event that needs no reply. A notice is addressed to one incarnation, so it
   /// is never replayed.
-  static dispatch_result end(persister& k, node* x, cell& here) {
-    if ((!k.has_effects() && !k.is_turn_refused()) || !x->type->counted()) {
-      k.end(nullptr);
-      return dispatch_result::done;
-    }
-    here.detach_in_hand();
-    k.end(new deferred_event{here.home(), x});
-    return dispatch_result::kept;
-  }
+  static dispatch_result end(persister& k, node* x, cell& here);
+  /// The same for a coroutine's turn. `x` may be null.
+  static void end_coroutine(persister& k, node* x, cell& here);
 
   template <class T, class E, class R>
   static void finish(turn& t) {
@@ -383,9 +385,7 @@ struct durable_turns {
         if (x && !outcome) k.count_refused_send(*x, outcome.error());
       if (x) detail::discard_outcome<E>(*t.here, outcome);
     }
-    if (x && x->type->counted()) return k.end(new deferred_event{t.here->home(), x});
-    if (x) destroy(x);
-    k.end(nullptr);
+    end_coroutine(k, x, *t.here);
   }
 
   /// Coroutines that are templates are members of an object: clang 14 cannot compile others with
@@ -395,29 +395,29 @@ struct durable_turns {
     return one;
   }
 
+  // Most actors have neither hook, and need no coroutines of their own to start and stop.
+  static task<> start_without_hook(persister& k);
+  static task<> stop_without_hook(persister& k);
+
   template <class T>
   static void started(void* object, cell& here) {
-    auto t = itself().start(*static_cast<T*>(object));
-    here.begin_phase(t.release(), turn_kind::started);
+    T& actor = *static_cast<T*>(object);
+    if constexpr (requires { actor.started(); })
+      here.begin_phase(itself().start(actor).release(), turn_kind::started);
+    else here.begin_phase(start_without_hook(actor.keeper_).release(), turn_kind::started);
   }
   template <class T>
   task<> start(T& object) const {
     persister& k = object.keeper_;
-    for (std::optional<store::look> question = k.load_request(); question;) {
-      auto asked = object.actor_base::ask(k.store_address(), std::move(*question),
-                                          longest_wait);  // waits out a store outage
-      auto found = co_await asked;
-      question = k.load(found.value());
-    }
+    auto loading = k.load();
+    co_await loading;
     if (!k.is_readable()) co_return;
     k.begin(true, persister::trigger::start);
-    if constexpr (requires { object.started(); }) {
-      if constexpr (is_task<decltype(object.started())>) {
-        auto own = object.started();
-        co_await own;
-      } else {
-        object.started();
-      }
+    if constexpr (is_task<decltype(object.started())>) {
+      auto own = object.started();
+      co_await own;
+    } else {
+      object.started();
     }
     k.end(nullptr);
   }
@@ -425,23 +425,23 @@ struct durable_turns {
   template <class T>
   static void stopping(void* object, cell& here, const exit_reason& why) {
     if (!why.clean()) return;  // uncommitted events are handled again, as after any crash
-    auto t = itself().stop(*static_cast<T*>(object), why);
-    here.begin_phase(t.release(), turn_kind::stopping);
+    T& actor = *static_cast<T*>(object);
+    if constexpr (requires { actor.stopping(why); })
+      here.begin_phase(itself().stop(actor, why).release(), turn_kind::stopping);
+    else here.begin_phase(stop_without_hook(actor.keeper_).release(), turn_kind::stopping);
   }
   template <class T>
   task<> stop(T& object, const exit_reason& why) const {
     persister& k = object.keeper_;
     if (!k.is_readable()) co_return;
-    if constexpr (requires { object.stopping(why); }) {
-      k.begin(true);
-      if constexpr (is_task<decltype(object.stopping(why))>) {
-        auto own = object.stopping(why);
-        co_await own;
-      } else {
-        object.stopping(why);
-      }
-      k.end(nullptr);
+    k.begin(true);
+    if constexpr (is_task<decltype(object.stopping(why))>) {
+      auto own = object.stopping(why);
+      co_await own;
+    } else {
+      object.stopping(why);
     }
+    k.end(nullptr);
     auto settled = k.flush();
     co_await settled;
   }

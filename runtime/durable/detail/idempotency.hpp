@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/actors/detail/portable_integer.hpp>
+#include <coppice/runtime/durable/detail/erased_value.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
@@ -52,14 +53,13 @@ inline std::string_view name_of_event(const event_type& event) {
 struct idempotent_event {
   template <has_idempotency_key E>
   explicit idempotent_event(const E& event)
-      : type(event_type_of<E>),
-        own(schema_of<E>()),
-        idempotency_key(idempotency_key_text(event.*E::idempotency_key)) {
-    if (idempotency_key.empty()) return;
-    writer to{fields};
-    encode(to, event);
-    failure = to.failure();
-  }
+      : idempotent_event(event_type_of<E>, schema_of<E>(),
+                         idempotency_key_text(event.*E::idempotency_key), erased_value{event}) {}
+  idempotent_event(const event_type& of_type, const schema& of_schema, std::string key,
+                   erased_value event);
+  idempotent_event(const idempotent_event&) = delete;
+  idempotent_event& operator=(const idempotent_event&) = delete;
+  ~idempotent_event();
 
   const event_type& type;
   const schema& own;
@@ -111,33 +111,30 @@ class idempotent_turn {
   idempotent_turn(const idempotent_turn&) = delete;
   idempotent_turn& operator=(const idempotent_turn&) = delete;
 
-  /// The next read that has to precede the handler, if any. Its result goes to `take`.
-  std::optional<store::look> question() const;
-  void take(const store::record& found);
+  /// Whether `read_rows` has to precede the handler.
+  bool must_read() const noexcept { return !reading_.empty(); }
+  task<> read_rows();
 
   /// Whether the handler is to run. Otherwise the reply is `stored_reply`.
-  bool is_new() const noexcept { return !stored_; }
+  bool is_new() const noexcept;
   template <class R>
   result<R> stored_reply() const {
-    if (std::optional<error> why = stored_error()) return std::move(*why);
+    if (const result<void> stored = stored_outcome(); !stored) return stored.error();
     R reply{};
-    reader from{std::as_bytes(std::span{stored_->reply}), max_reply_memory};
+    reader from{stored_bytes(), max_reply_memory};
     if (decode(from, reply)) return reply;
     return unreadable_reply(from.failure());
   }
 
-  /// Why a new request must not run after all: it has expired during the reads, or is quarantined.
-  std::optional<error> late_refusal() const;
+  /// Fails if a new request must not run after all: it has expired during the reads, or is
+  /// quarantined.
+  result<void> may_still_run() const;
 
   /// Adds the handler's outcome to the turn.
   template <class R>
   void remember(const result<R>& outcome) {
-    if (unanswered_.empty()) return;
     if (!outcome) return remember_error(outcome.error());
-    std::vector<std::byte> bytes;
-    writer to{bytes};
-    encode(to, *outcome);
-    remember_reply(bytes, to.failure());
+    remember_reply(erased_value{*outcome});
   }
 
  private:
@@ -150,6 +147,7 @@ class idempotent_turn {
   store::look rows_with(const std::string& prefix) const;
   void look_ahead(key_lookahead& ahead, key_reader key_of);
   void look_up(std::string prefix);
+  void take(const store::record& found);
   void take_row(const store::piece* row);
   void take_request_row(std::int64_t expiry);
   void look_up_deferred();
@@ -158,9 +156,10 @@ class idempotent_turn {
   bool is_own_request() const;
   void check_content();
   void refuse(const error& why);
-  std::optional<error> stored_error() const;
+  result<void> stored_outcome() const;
+  std::span<const std::byte> stored_bytes() const noexcept;
   static error unreadable_reply(const std::string& why);
-  void remember_reply(std::span<const std::byte> bytes, const char* failure);
+  void remember_reply(erased_value reply);
   void remember_error(const error& why);
   void write(errc code, std::string reply, std::uint8_t kind = 0);
 

@@ -4,6 +4,7 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/trace_span.hpp>
+#include <coppice/runtime/durable/detail/erased_value.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
 
 #include <cstddef>
@@ -32,7 +33,7 @@ class deferred_output {
   /// For a reply: its request, and its encoding for the deduplication table. A value is encoded as
   /// 0, the value, and the shape and names of its schema.
   virtual const request* asked() const noexcept { return nullptr; }
-  virtual std::vector<std::byte> outcome() const { return {}; }
+  virtual std::vector<std::byte> outcome() const;
   virtual bool succeeded() const noexcept { return false; }  ///< the reply is not an error
   /// Whether the output is still needed after the incarnation that produced it has ended.
   virtual bool outlives() const noexcept { return true; }
@@ -135,44 +136,41 @@ std::vector<std::byte> success_outcome();
 /// `deferred_output::outcome` of an ask that has failed.
 std::vector<std::byte> failed_outcome(const error& why);
 
+/// `deferred_output::outcome` of an ask with another reply.
+std::vector<std::byte> value_outcome(erased_value reply, const schema& own);
+
+/// The part of a `deferred_reply` that does not depend on its type.
+class deferred_reply_base : public deferred_output {
+ public:
+  ~deferred_reply_base() override;
+  node* take_back() noexcept override;
+  const request* asked() const noexcept override;
+
+ protected:
+  explicit deferred_reply_base(request* x) noexcept : x_(x) {}
+
+  request* x_;
+};
+
 /// A reply, together with the request node that will carry it.
 template <class E>
-class deferred_reply final : public deferred_output {
+class deferred_reply final : public deferred_reply_base {
  public:
   /// Takes a reference, because a move that threw in the caller would leave `x` without an owner.
   template <class Outcome>
   deferred_reply(request_node<E>* x, Outcome&& outcome) noexcept
-      : x_(x), outcome_(std::forward<Outcome>(outcome)) {}
-  ~deferred_reply() override {
-    if (x_)
-      answer_failed(x_, errc::crashed,
-                    make_cause("the actor ended before its state was committed"));
-  }
+      : deferred_reply_base(x), outcome_(std::forward<Outcome>(outcome)) {}
   void release() noexcept override {
-    answer_with<E>(std::exchange(x_, nullptr), std::move(outcome_));
+    answer_with<E>(static_cast<request_node<E>*>(take_back()), std::move(outcome_));
   }
-  node* take_back() noexcept override { return std::exchange(x_, nullptr); }
-  const request* asked() const noexcept override { return x_; }
   bool succeeded() const noexcept override { return outcome_.has_value(); }
   std::vector<std::byte> outcome() const override {
     if (!outcome_) return failed_outcome(outcome_.error());
-    if constexpr (wire_name<E>().empty()) {
-      return {};
-    } else {
-      std::vector<std::byte> bytes;
-      writer to{bytes};
-      to.unsigned_integer(0);
-      encode(to, *outcome_);
-      if (!to.ok()) return failed_outcome(error{errc::unanswered, to.failure()});
-      const schema& own = schema_of<typename E::reply>();
-      to.text(own.shape);
-      to.text(own.names);
-      return bytes;
-    }
+    if constexpr (wire_name<E>().empty()) return deferred_output::outcome();
+    else return value_outcome(erased_value{*outcome_}, schema_of<typename E::reply>());
   }
 
  private:
-  request_node<E>* x_;
   result<typename E::reply> outcome_;
 };
 

@@ -29,8 +29,8 @@ class pending_rows {
   pending_rows() noexcept;
   ~pending_rows();
 
-  void add_to_turn(store::piece row) { turn_.rows.push_back(std::move(row)); }
-  void add_to_commit(store::piece row) { next_.rows.push_back(std::move(row)); }
+  void add_to_turn(store::piece row);
+  void add_to_commit(store::piece row);
   /// Does nothing if the next commit has a row with this key.
   void add_to_commit_once(store::piece row);
   /// Moves the turn's rows to the next commit. Returns the size of their keys and values.

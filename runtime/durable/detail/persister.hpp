@@ -110,10 +110,9 @@ class persister {
   cell& here() const noexcept { return here_; }
 
   // ---- loading ----------------------------------------------------------------------------------
-  store::look load_request() const { return {place_->record}; }
-  /// Fills the state, and replays what the last incarnation had not committed; or returns a further
-  /// read, whose result it needs instead.
-  std::optional<store::look> load(const store::record& found);
+  /// Reads the record, fills the state, and replays what the last incarnation had not committed.
+  /// It waits out a store outage.
+  task<> load();
   /// False: each event has to go to `refuse_unreadable`.
   bool is_readable() const noexcept { return !unreadable_; }
   dispatch_result refuse_unreadable(node* x);
@@ -171,10 +170,7 @@ class persister {
   void defer(deferred_output* x) noexcept { turn_output_.add(x); }
   /// Written with the current turn, which has to change the state; outside a turn, with the next
   /// commit.
-  void add_row(store::piece x) {
-    if (in_turn()) rows_.add_to_turn(std::move(x));
-    else rows_.add_to_commit(std::move(x));
-  }
+  void add_row(store::piece x);
   /// Ends the turn; `x` is its reply or its event, and may be null.
   void end(deferred_output* x);
   /// As `cell::ask`; the request leaves when all earlier turns are committed.
@@ -219,7 +215,7 @@ class persister {
   /// For an inbox, whose replies arrive in batches: see `gather_or_advance`.
   void always_gather() noexcept { always_gathers_ = true; }
   // These two join the next commit, regardless of the current turn's outcome.
-  void add_row_to_commit(store::piece x) { rows_.add_to_commit(std::move(x)); }
+  void add_row_to_commit(store::piece x);
   void defer_to_commit(deferred_output* x) noexcept { unsent_.add(x); }
   /// Adds the schema's catalog row to the next commit, unless this process has committed it before.
   void will_store(std::string_view id, const schema_use& use);
@@ -286,6 +282,8 @@ class persister {
   friend struct durable_place;
 
   // persister_load.cpp
+  /// Returns a further read, if it needs that result instead.
+  std::optional<store::look> take_record(const store::record& found);
   result<void> decode_record(const stored_record& record, const store::record& found);
   /// `log`: of the record; null if it cannot be parsed.
   void resolve_last_commit(const commit_log* log, std::uint64_t version);
@@ -393,9 +391,24 @@ class persister {
   idle_wait* until_idle_ = nullptr;
 };
 
+/// An address's share of its place. Only the library instantiates the pointer's members.
+class shared_place {
+ public:
+  explicit shared_place(std::shared_ptr<durable_place> x) noexcept;
+  shared_place(shared_place&& other) noexcept;
+  shared_place& operator=(shared_place&&) = delete;
+  ~shared_place();
+
+  durable_place& get() const noexcept;
+
+ private:
+  friend struct place_of_new;
+  std::shared_ptr<durable_place> place_;
+};
+
 /// The place of the actor that is being constructed.
 struct place_of_new {
-  explicit place_of_new(std::shared_ptr<durable_place> x) noexcept;
+  explicit place_of_new(const shared_place& x) noexcept;
   ~place_of_new();
   place_of_new(const place_of_new&) = delete;
   place_of_new& operator=(const place_of_new&) = delete;

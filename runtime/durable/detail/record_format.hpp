@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/ask.hpp>
 #include <coppice/actors/result.hpp>
 #include <coppice/runtime/durable/detail/dedup_table.hpp>
 #include <coppice/runtime/durable/detail/schema.hpp>
@@ -77,15 +78,16 @@ struct state_type {
 };
 template <class State>
 bool try_decode_state(reader& from) {
-  return detail::decode(from, *std::make_unique<State>());
+  const scoped_delete<State> state{new State()};
+  return detail::decode(from, *state.object);
 }
 template <class State>
 state_type state_type_of() {
   return {&schema_of<State>(),
           [](reader& from, writer& to) {
-            const auto state = std::make_unique<State>();
-            if (!detail::decode(from, *state)) return false;
-            detail::encode(to, *state);
+            const scoped_delete<State> state{new State()};
+            if (!detail::decode(from, *state.object)) return false;
+            detail::encode(to, *state.object);
             return true;
           },
           &try_decode_state<State>};

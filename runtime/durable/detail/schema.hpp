@@ -70,6 +70,11 @@ field_name_check name_check_for(const schema& own);
 
 /// See `schema`.
 struct collected_names {
+  /// Without a name: a part of a tuple, or the mark or the form of a version.
+  void add_field(std::string_view name = {});
+  /// Null: an integer without names.
+  void add_integer(const enum_table* names);
+
   std::vector<std::string_view> fields;
   std::vector<const enum_table*> enums;
 };
@@ -82,13 +87,13 @@ template <class T, class... Fs, std::size_t... Index>
 void collect_field_names([[maybe_unused]] collected_names& to,
                          [[maybe_unused]] const enclosing& here, types<Fs...>,
                          std::index_sequence<Index...>) {
-  ((to.fields.push_back(field_name_of<Index, T>), collect_names<Fs>(to, &here)), ...);
+  ((to.add_field(field_name_of<Index, T>), collect_names<Fs>(to, &here)), ...);
 }
 /// The parts of a tuple count as fields without a name.
 template <bool AreFields, class... Parts>
 void collect_part_names([[maybe_unused]] collected_names& to,
                         [[maybe_unused]] const enclosing* around, types<Parts...>) {
-  if constexpr (AreFields) ((to.fields.emplace_back(), collect_names<Parts>(to, around)), ...);
+  if constexpr (AreFields) ((to.add_field(), collect_names<Parts>(to, around)), ...);
   else (collect_names<Parts>(to, around), ...);
 }
 
@@ -98,7 +103,10 @@ void collect_names(collected_names& to, const enclosing* around) {
   if constexpr (kind == wire_kind::aggregate && versioned_type<T>) {
     const bool readable = wants_all_versions(around);
     wire<T>::chain::for_each(readable, [&]<class V>(std::type_identity<V>, std::uint32_t mark) {
-      if (mark != 0) to.fields.resize(to.fields.size() + 2);  // the mark and the form have no names
+      if (mark != 0) {
+        to.add_field();
+        to.add_field();
+      }
       collect_field_names<V>(to, {&type_mark<V>, readable ? &all_versions : nullptr},
                              field_types<V>{}, std::make_index_sequence<field_count<V>>{});
     });
@@ -108,9 +116,9 @@ void collect_names(collected_names& to, const enclosing* around) {
     collect_field_names<T>(to, {&type_mark<T>, around}, field_types<T>{},
                            std::make_index_sequence<field_count<T>>{});
   } else if constexpr (named_enum<T>) {
-    to.enums.push_back(&checked_enum<T>::table);
+    to.add_integer(&checked_enum<T>::table);
   } else if constexpr (kind == wire_kind::integer || kind == wire_kind::enumeration) {
-    to.enums.push_back(nullptr);
+    to.add_integer(nullptr);
   } else if constexpr (kind != wire_kind::duration) {  // its count is no integer of the shape
     collect_part_names<kind == wire_kind::tuple>(to, around, typename parts<T>::type{});
   }

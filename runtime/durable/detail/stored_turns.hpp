@@ -24,8 +24,7 @@ class stored_turns {
   using stored_request = request_node<stored_message>;
 
   /// `owner` and `ledger`, which lists the actor's reminders, must outlive it.
-  stored_turns(persister& owner, const outbox_ledger& ledger, consumer_scope scope) noexcept
-      : owner_(owner), ledger_(ledger), scope_(scope) {}
+  stored_turns(persister& owner, const outbox_ledger& ledger, consumer_scope scope) noexcept;
 
   /// As `persister::intercept`. Also true for a reminder that is not to fire.
   bool intercept(stored_request* x);

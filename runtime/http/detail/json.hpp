@@ -83,11 +83,8 @@ struct json_list {
   std::string& to;
   bool is_empty = true;
 
-  std::string& element() { return to.append(std::exchange(is_empty, false) ? "" : ","); }
-  std::string& member(std::string_view name) {
-    append_json_text(element(), name);
-    return to += ':';
-  }
+  std::string& element();
+  std::string& member(std::string_view name);
 };
 
 struct write_json_members {
@@ -108,7 +105,9 @@ void write_json(std::string& to, const T& x) {
   if constexpr (kind == boolean) {
     to += x ? "true" : "false";
   } else if constexpr (kind == integer) {
-    to += std::to_string(detail::portable_number(x));
+    using widest =
+        std::conditional_t<std::is_signed_v<portable_integer<T>>, std::int64_t, std::uint64_t>;
+    append_json_integer(to, widest{static_cast<portable_integer<T>>(x)});
   } else if constexpr (named_enum<T>) {
     append_json_enumerator(to, checked_enum<T>::table, detail::enum_bits(x));
   } else if constexpr (kind == enumeration) {
@@ -191,10 +190,7 @@ struct read_json_members {
     if (const auto given = from.member(name)) detail::read_json(*given, field);
     else if (!may_omit(name) && !has_json_default(field)) from.reject_member(name, "is missing");
   }
-  bool may_omit(std::string_view name) const noexcept {
-    return std::count(required.begin(), required.end(), name) == 0 &&
-           (all_optional || name == one_optional);
-  }
+  bool may_omit(std::string_view name) const noexcept;
 };
 
 template <class Duration>

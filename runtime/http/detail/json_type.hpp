@@ -41,6 +41,11 @@ struct json_type {
   json_type(kind what, std::initializer_list<json_member> of = {}, std::string_view cpp_name = {});
   /// An integer's range.
   json_type(std::int64_t lowest, std::uint64_t highest);
+  json_type(const json_type& other);
+  json_type(json_type&& other) noexcept;
+  json_type& operator=(const json_type& other);
+  json_type& operator=(json_type&& other) noexcept;
+  ~json_type();
 
   kind is;
   std::vector<json_member> parts;

@@ -80,6 +80,8 @@ class json_value {
 
 /// Invalid UTF-8 becomes U+FFFD.
 void append_json_text(std::string& to, std::string_view text);
+void append_json_integer(std::string& to, std::int64_t x);
+void append_json_integer(std::string& to, std::uint64_t x);
 /// The value's name as a string, or else its number, which `is_key` makes a string too.
 void append_json_enumerator(std::string& to, const enum_table& of, std::uint64_t bits,
                             bool is_key = false);

@@ -33,13 +33,22 @@ using bound_fields = std::vector<std::pair<std::string_view, std::string>>;
 
 /// A request or a frame that a router has yet to answer.
 struct route_call {
+  /// For a request.
+  route_call(const actor_base& of, reply_slot<http::response> reply,
+             const http::origin_policy* allowed, request_traits asked);
+  /// For a frame.
+  explicit route_call(const actor_base& of);
+  route_call(route_call&& other) noexcept;
+  route_call& operator=(route_call&& other) noexcept;
+  ~route_call();
+
   const actor_base* router;
   std::optional<reply_slot<http::response>> slot;  ///< none for a frame
-  unsigned status;  ///< of a success
+  unsigned status = 200;  ///< of a success
   const http::origin_policy* origins = nullptr;  ///< the router's; null for a frame
-  request_traits traits{};
-  std::function<void(const http::response&, const cause_ptr&)> to_socket{};
-  std::span<const std::string_view> caller_fields{};
+  request_traits traits;
+  std::function<void(const http::response&, const cause_ptr&)> to_socket;
+  std::span<const std::string_view> caller_fields;
 
   /// `why`: the cause of an error, which the client is not told.
   void respond(http::response with, const cause_ptr& why = nullptr);
@@ -132,6 +141,9 @@ struct route {
   bool has_signed_body() const noexcept;
   /// Its `fields` with their types.
   std::vector<json_member> inputs() const;
+  /// Reads the event's fields, which have these `names`.
+  read_json_members members_in(const json_value& input,
+                               std::span<const std::string_view> names) const;
 };
 
 /// How a router finds out who is calling.
@@ -185,11 +197,18 @@ route_key route_key_of() {
             }};
 }
 
+void assign_names(std::vector<std::string_view>& to, const std::string_view* first,
+                  std::size_t count);
+
 template <class E>
 void describe_event(route& into) {
-  into.fields.assign(json_names<E>.begin(), json_names<E>.end());
-  if constexpr (has_compound_key<E>) into.key = route_key_of<E>();
-  else if constexpr (keyed_event<E>) into.key.names = {name_of_member(E::key)};
+  assign_names(into.fields, json_names<E>.data(), json_names<E>.size());
+  if constexpr (has_compound_key<E>) {
+    into.key = route_key_of<E>();
+  } else if constexpr (keyed_event<E>) {
+    const std::string_view key = name_of_member(E::key);
+    assign_names(into.key.names, &key, 1);
+  }
   into.key.event = &json_type_of<E, true>;
   if constexpr (!std::is_same_v<typename E::reply, http::response>)
     into.output = &json_type_of<typename E::reply, false>;
@@ -234,8 +253,7 @@ void ask_for_route(const route& self, cell& asker, E event, route_call& call) {
 template <class E>
 void forward_as_event(const route& self, cell& asker, const json_value& input, route_call& call) {
   E event{};
-  with_fields(event, read_json_members{input, json_names<E>, !self.has_body(), self.idempotency_key,
-                                       self.key.names});
+  with_fields(event, self.members_in(input, json_names<E>));
   if constexpr (names_idempotency_key<E>) clear_missing_key(self, input, event);
   check_key_sizes(self.key, self.idempotency_key, input);
   ask_for_route(self, asker, std::move(event), call);

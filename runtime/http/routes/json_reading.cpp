@@ -4,6 +4,7 @@
 
 #include <coppice/runtime/http/routes/json_document_private.hpp>
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 
@@ -30,6 +31,11 @@ result<void> read_json_text(std::string_view text, http::json_options options, v
   return error{errc::invalid,
                (wrong.field.empty() ? "the JSON value " : "the JSON field '" + wrong.field + "' ") +
                    wrong.what};
+}
+
+bool read_json_members::may_omit(std::string_view name) const noexcept {
+  return std::count(required.begin(), required.end(), name) == 0 &&
+         (all_optional || name == one_optional);
 }
 
 }  // namespace coppice::detail

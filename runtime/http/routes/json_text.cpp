@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// How texts, enums, real numbers and times are written in JSON.
+// How lists, texts, enums, numbers and times are written in JSON.
 #include <coppice/actors/detail/enum_table.hpp>
-#include <coppice/runtime/http/detail/json_value.hpp>
+#include <coppice/runtime/http/detail/json.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <algorithm>
@@ -67,6 +67,16 @@ void append_json_enumerator(std::string& to, const enum_table& of, std::uint64_t
   if (is_key) append_json_text(to, number);
   else to += number;
 }
+
+std::string& json_list::element() { return to.append(std::exchange(is_empty, false) ? "" : ","); }
+
+std::string& json_list::member(std::string_view name) {
+  append_json_text(element(), name);
+  return to += ':';
+}
+
+void append_json_integer(std::string& to, std::int64_t x) { to += std::to_string(x); }
+void append_json_integer(std::string& to, std::uint64_t x) { to += std::to_string(x); }
 
 void append_json_real(std::string& to, double x) { append_shortest(to, x); }
 void append_json_real(std::string& to, float x) { append_shortest(to, x); }

@@ -191,7 +191,7 @@ void live_clients::on_frame(client& c, const std::string& text) {
       most > 0 && here_.now() - c.opened_at >= most)
     return close(c);
   c.has_frame = true;
-  detail::route_call call{&router_, std::nullopt, 200};
+  detail::route_call call{router_};
   call.caller_fields = c.caller_fields;
   call.to_socket = [this, id = c.id](const response& with, const cause_ptr& why) {
     answers_.add(with.status, why);

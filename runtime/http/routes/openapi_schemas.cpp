@@ -8,6 +8,11 @@ namespace coppice::detail {
 
 json_type::json_type(kind what, std::initializer_list<json_member> of, std::string_view cpp_name)
     : is(what), parts(of), name(cpp_name) {}
+json_type::json_type(const json_type& other) = default;
+json_type::json_type(json_type&& other) noexcept = default;
+json_type& json_type::operator=(const json_type& other) = default;
+json_type& json_type::operator=(json_type&& other) noexcept = default;
+json_type::~json_type() = default;
 json_type::json_type(std::int64_t lowest, std::uint64_t highest)
     : is(kind::integer), min(lowest), max(highest) {}
 

@@ -74,6 +74,24 @@ std::vector<json_member> route::inputs() const {
   return all;
 }
 
+read_json_members route::members_in(const json_value& input,
+                                    std::span<const std::string_view> names) const {
+  return {input, names, !has_body(), idempotency_key, key.names};
+}
+
+void assign_names(std::vector<std::string_view>& to, const std::string_view* first,
+                  std::size_t count) {
+  to.assign(first, first + count);
+}
+
+route_call::route_call(const actor_base& of, reply_slot<http::response> reply,
+                       const http::origin_policy* allowed, request_traits asked)
+    : router(&of), slot(std::move(reply)), origins(allowed), traits(std::move(asked)) {}
+route_call::route_call(const actor_base& of) : router(&of) {}
+route_call::route_call(route_call&& other) noexcept = default;
+route_call& route_call::operator=(route_call&& other) noexcept = default;
+route_call::~route_call() = default;
+
 void route_call::respond(http::response with, const cause_ptr& why) {
   if (!slot) return to_socket(with, why);
   slot->answer(origins->finish(traits, std::move(with)));

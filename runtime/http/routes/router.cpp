@@ -165,7 +165,7 @@ router::~router() = default;
 
 void router::on(request asked, reply_slot<response> slot) {
   const detail::route_list& api = impl_->api;
-  detail::route_call call{this, std::move(slot), 200, impl_->origins.get(),
+  detail::route_call call{*this, std::move(slot), impl_->origins.get(),
                           detail::request_traits::of(asked)};
   route_table::match found = impl_->table.find(asked.method, path_segments(asked));
   if (asked.method == "OPTIONS" && impl_->origins->allows(call.traits.origin))
@@ -196,3 +196,11 @@ task<> router::stopping(const exit_reason& why) {
 }
 
 }  // namespace coppice::http
+
+namespace coppice::detail {
+
+dispatch_result dispatch_to_router(void* object, node* x, cell& here) {
+  return http::router::events<handlers>::dispatch<http::router>(object, x, here);
+}
+
+}  // namespace coppice::detail

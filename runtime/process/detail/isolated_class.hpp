@@ -86,8 +86,8 @@ template <class T, class... As>
 struct isolated_class_of {
   static void read_factory(reader& from, const isolated_class::factory_user& use) {
     factory<T, As...> made_by{};
-    if (std::apply([&](As&... as) { return (from.ok() && ... && detail::decode(from, as)); },
-                   made_by.arguments))
+    if (made_by.arguments.apply(
+            [&](As&... as) { return (from.ok() && ... && detail::decode(from, as)); }))
       use({&factory_type_of<T, As...>, &made_by});
   }
   static const isolated_class& get() {

@@ -98,6 +98,19 @@ struct keyed_limits {
   std::uint32_t rank = 0;  ///< this node's, see `group_spec::rank`
 };
 
+/// What a keyed group is constructed from, besides the arguments of its actors.
+struct keyed_setup {
+  keyed_setup(supervisor_place where, supervisor::builder with, const keyed_limits& within);
+  keyed_setup(const keyed_setup& other);
+  keyed_setup(keyed_setup&& other) noexcept;
+  keyed_setup& operator=(const keyed_setup&) = delete;
+  ~keyed_setup();
+
+  supervisor_place place;
+  supervisor::builder build;
+  keyed_limits limits;
+};
+
 /// In a cluster, each key is served by one node (see rendezvous.hpp). The group's router forwards
 /// events to that node.
 class keyed_group : public supervisor {
@@ -111,8 +124,7 @@ class keyed_group : public supervisor {
   using waker = void (*)(cell& actor);
 
   /// `durable`: the actors remember which requests they executed, even if their node fails.
-  keyed_group(const supervisor_place& where, builder build, const keyed_limits& limits,
-              bool durable, maker make, waker wake);
+  keyed_group(const keyed_setup& setup, bool durable, maker make, waker wake);
   ~keyed_group();
 
   using supervisor::on;
@@ -222,11 +234,9 @@ class keyed_group_of final : public keyed_group {
   static constexpr bool has_inbox =
       requires { typename T::durable_turns; } && !is_queue_partition<T>;
 
-  keyed_group_of(const supervisor_place& where, builder build, const keyed_limits& limits,
-                 std::tuple<As...> arguments)
+  keyed_group_of(const keyed_setup& setup, argument_list<As...> arguments)
       : keyed_group(
-            where, std::move(build), limits, requires { typename T::durable_turns; }, &make,
-            wake()),
+            setup, requires { typename T::durable_turns; }, &make, wake()),
         arguments_(std::move(arguments)) {}
 
  private:
@@ -249,7 +259,7 @@ class keyed_group_of final : public keyed_group {
     }
   }
 
-  std::tuple<As...> arguments_;
+  argument_list<As...> arguments_;
 };
 
 /// The events that a `Group` accepts: those of its actors' `Es` that can be routed, and a
