@@ -24,7 +24,8 @@ if((COPPICE_TESTS OR COPPICE_BENCH) AND
 endif()
 set(COPPICE_SANITIZE "" CACHE STRING "What -fsanitize= is given; empty for none")
 option(COPPICE_PLAIN_PROGRAMS "Compile most tests and examples without COPPICE_SANITIZE" OFF)
-mark_as_advanced(COPPICE_PLAIN_PROGRAMS)
+option(COPPICE_QUICK_BUILD "Compile as for the tests, but leave all of runtime/ unoptimised" OFF)
+mark_as_advanced(COPPICE_PLAIN_PROGRAMS COPPICE_QUICK_BUILD)
 
 # First, because an enclosing project may have modules with the same names.
 list(PREPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
@@ -32,6 +33,7 @@ include(compile_options)
 include(coppice_library)
 include(precompiled_headers)
 include(check_coroutines)
+include(fast_debug_build)
 include(dependencies)
 include(private_namespaces)
 include(instrument)

@@ -36,6 +36,7 @@ install(FILES ${PROJECT_BINARY_DIR}/coppice-config.cmake
               ${PROJECT_SOURCE_DIR}/cmake/FindLibbacktrace.cmake
               ${PROJECT_SOURCE_DIR}/cmake/FindRdKafka.cmake
               ${PROJECT_SOURCE_DIR}/cmake/check_coroutines.cmake
+              ${PROJECT_SOURCE_DIR}/cmake/fast_debug_build.cmake
               ${PROJECT_SOURCE_DIR}/cmake/sqlite_target.cmake
         DESTINATION ${package_dir})
 install(PROGRAMS ${PROJECT_SOURCE_DIR}/cmake/coroutine_rules.sh DESTINATION ${package_dir})

@@ -118,6 +118,10 @@ add_test(NAME install.check_coroutines_exemptions
                  --build-options -Dcoppice_DIR=${package_dir}
                                  -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER})
 
+add_test(NAME install.fast_debug_build
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/fast_debug_build.sh ${CMAKE_COMMAND}
+                 ${CMAKE_CXX_COMPILER} ${package_dir})
+
 add_test(NAME install.part_of_a_project
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/part.sh ${CMAKE_COMMAND} ${CMAKE_CXX_COMPILER}
                  ${PROJECT_SOURCE_DIR} ${CMAKE_CURRENT_BINARY_DIR}/part)
@@ -128,7 +132,7 @@ add_test(NAME install.refuses_another_caf
 
 set(tests install.headers install.cmake_package install.pkg_config install.readme install.check_coroutines
           install.check_coroutines_exemptions install.refuses_another_caf install.man_page
-          install.manual install.bash_completion install.gdb_printers)
+          install.manual install.bash_completion install.gdb_printers install.fast_debug_build)
 set_tests_properties(install.start ${tests} PROPERTIES FIXTURES_REQUIRED installed)
 set_tests_properties(install.prefix install.part_of_a_project ${tests} PROPERTIES
                      TIMEOUT 300 LABELS install)
