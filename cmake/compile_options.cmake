@@ -42,7 +42,8 @@ if(COPPICE_SANITIZE)
 endif()
 
 # clang optimises faster if it inlines only small functions, which is enough for tests.
-if(COPPICE_TESTS AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+if((COPPICE_TESTS OR COPPICE_QUICK_BUILD) AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang"
+   AND CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_compile_options("SHELL:-mllvm -inline-threshold=45" "SHELL:-mllvm -inlinehint-threshold=45")
   if(COPPICE_SANITIZE)
     add_compile_options(-gline-tables-only)

@@ -21,7 +21,7 @@ string(JOIN " " pc_compile_options -pthread ${COPPICE_USER_COMPILE_OPTIONS})
 string(JOIN " " pc_link_options -pthread ${COPPICE_USER_LINK_OPTIONS})
 
 # coppice_instrument(TARGET...) speeds up the unoptimised programs of a test build.
-if(COPPICE_TESTS AND CMAKE_BUILD_TYPE STREQUAL "Debug")
+if((COPPICE_TESTS OR COPPICE_QUICK_BUILD) AND CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_library(optimised_std OBJECT ${PROJECT_SOURCE_DIR}/tests/support/optimised_std.cpp)
   target_compile_options(optimised_std PRIVATE -O2)
   set_target_properties(optimised_std PROPERTIES UNITY_BUILD OFF)

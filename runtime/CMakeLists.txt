@@ -86,22 +86,24 @@ coppice_engine(postgresql PostgreSQL::PostgreSQL)
 coppice_engine(rabbitmq rabbitmq::rabbitmq)
 coppice_engine(kafka RdKafka::rdkafka)
 
-# Asio takes longer to compile than all that is done with it: once for those who need it.
-set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp wire/socket_link.cpp
-                            wire/sockets.cpp wire/credential_watch.cpp
-                            http/client.cpp http/connection.cpp http/connection_requests.cpp
-                            http/connection_responses.cpp http/request_reader.cpp http/server.cpp
-                            http/websocket.cpp
-                            PROPERTIES UNITY_GROUP asio)
 # An object of their own, which the linker leaves out unless a program uses the HTTP client.
 set_source_files_properties(http/fetch.cpp http/fetch/redirect.cpp http/fetch/transfer.cpp
                             PROPERTIES UNITY_GROUP curl)
-file(GLOB route_sources CONFIGURE_DEPENDS http/routes/*.cpp)
-set_source_files_properties(${route_sources} PROPERTIES UNITY_GROUP routes)
+# Asio takes longer to compile than all that is done with it: once for those who need it.
+set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp wire/socket_link.cpp
+                            wire/sockets.cpp wire/credential_watch.cpp PROPERTIES UNITY_GROUP asio)
+if(NOT CMAKE_UNITY_BUILD_BATCH_SIZE EQUAL 0)  # 0 asks for as few units as possible
+  set_source_files_properties(http/client.cpp http/connection.cpp http/connection_requests.cpp
+                              http/connection_responses.cpp http/request_reader.cpp http/server.cpp
+                              http/websocket.cpp PROPERTIES UNITY_GROUP asio)
+  file(GLOB route_sources CONFIGURE_DEPENDS http/routes/*.cpp)
+  set_source_files_properties(${route_sources} PROPERTIES UNITY_GROUP routes)
+  set_source_files_properties(cluster/group_hosts.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+endif()
 set_source_files_properties(trace/http_collector.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 # Of a file that is included g++ wants no base with a type of its own, and no parameter that is named
 # like a type of its neighbours. For json.cpp see there. secret.cpp and text.cpp reuse their names.
-set_source_files_properties(cluster/group_hosts.cpp config/liveness_options.cpp base/json.cpp
+set_source_files_properties(config/liveness_options.cpp base/json.cpp
                             config/secret.cpp config/text.cpp wire/association.cpp
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 if(NOT "$CACHE{CMAKE_UNITY_BUILD}" STREQUAL "OFF")  # clang-tidy needs each file's own options
@@ -155,30 +157,40 @@ install(TARGETS coppice_command)
 include(command_help)
 
 # Each unit parses the same headers. Larger ones are inlined less, which these modules can afford.
-set_target_properties(coppice_command_parts coppice_config coppice_node
-                      PROPERTIES UNITY_BUILD_BATCH_SIZE 34)
+if(NOT CMAKE_UNITY_BUILD_BATCH_SIZE EQUAL 0)
+  set_target_properties(coppice_command_parts coppice_config coppice_node
+                        PROPERTIES UNITY_BUILD_BATCH_SIZE 34)
+endif()
 
-set(common_headers <coppice/actors/actor.hpp> <coppice/actors/outside.hpp> <algorithm> <charconv>
+# Debug builds leave the modules unoptimised that are on no hot path of the tests. Optimising one
+# more than doubles its build time.
+set(unoptimised base config crash http trace catalog dashboard node process single command_parts
+                etcd_objects postgresql_objects rabbitmq_objects kafka_objects)
+set(optimised wire cluster store durable queue tcp runtime_testing)
+if(COPPICE_QUICK_BUILD)
+  list(APPEND unoptimised ${optimised})
+  set(optimised "")
+endif()
+
+set(common_headers <coppice/actors/detail/core.hpp> <coppice/actors/log.hpp>
+                   <coppice/runtime/durable/durable.hpp> <coppice/runtime/node/node.hpp>
+                   <coppice/supervision/groups/detail/node_context.hpp> <algorithm> <charconv>
                    <condition_variable> <deque> <filesystem> <fstream> <functional> <future> <map>
                    <random> <set> <sstream> <thread> <unordered_map>)
-coppice_header_set(library LIBRARY ${common_headers} LINKS coppice_actors)
-foreach(name supervision wire crash cluster store durable queue single process tcp runtime_testing
-             etcd_objects postgresql_objects rabbitmq_objects kafka_objects)
+coppice_header_set(optimised LIBRARY ${common_headers} LINKS coppice_runtime)
+coppice_header_set(unoptimised LIBRARY ${common_headers} LINKS coppice_runtime
+                   OPTIONS $<$<CONFIG:Debug>:-O0>)
+foreach(name IN LISTS optimised)
+  coppice_use_headers(optimised coppice_${name})
+endforeach()
+foreach(name IN LISTS unoptimised)
   if(TARGET coppice_${name})
-    coppice_use_headers(library coppice_${name})
+    coppice_use_headers(unoptimised coppice_${name})
+    target_compile_options(coppice_${name} PRIVATE $<$<CONFIG:Debug>:-O0>)
   endif()
 endforeach()
+target_compile_options(coppice_command PRIVATE $<$<CONFIG:Debug>:-O0>)
 
-# These modules are on no hot path of the tests, and the optimiser takes longest over the libraries
-# that they use. Debug builds therefore leave them unoptimised.
-coppice_header_set(unoptimised LIBRARY ${common_headers} LINKS coppice_actors
-                   OPTIONS $<$<CONFIG:Debug>:-O0>)
-coppice_use_headers(unoptimised coppice_base coppice_config coppice_http coppice_trace
-                    coppice_catalog coppice_dashboard coppice_node coppice_command_parts)
-foreach(target coppice_base coppice_config coppice_http coppice_trace coppice_dashboard
-               coppice_catalog coppice_node coppice_command_parts coppice_command)
-  target_compile_options(${target} PRIVATE $<$<CONFIG:Debug>:-O0>)
-endforeach()
 # These handle no messages or requests of a service, and compile a quarter faster this way.
 foreach(target coppice_config coppice_dashboard coppice_node coppice_command_parts)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)

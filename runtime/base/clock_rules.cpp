@@ -82,9 +82,9 @@ void clock_rules::decide() {
     reports_.push_back({false, own_clock_ + " is trusted again, so stored data expires"});
 }
 
-std::int64_t clock_rules::oldest_deletable(std::int64_t longest_wait) const noexcept {
+std::int64_t clock_rules::oldest_deletable(std::int64_t max_wait) const noexcept {
   const bool is_settling =
-      started_at_ && now_.monotonic - *started_at_ < std::min(settling_time, longest_wait);
+      started_at_ && now_.monotonic - *started_at_ < std::min(settling_time, max_wait);
   return is_settling ? now_.wall - plausible_age : std::numeric_limits<std::int64_t>::min();
 }
 

@@ -78,8 +78,8 @@ class clock_rules {
   clock_trust trust() const noexcept { return trust_; }
   /// Data that was written before this wall time must not be deleted for its age yet. That protects
   /// all earlier data from a clock that was ahead by over `plausible_age` at the start. The limit
-  /// ends after `settling_time`, or after `longest_wait` if that is shorter.
-  std::int64_t oldest_deletable(std::int64_t longest_wait) const noexcept;
+  /// ends after `settling_time`, or after `max_wait` if that is shorter.
+  std::int64_t oldest_deletable(std::int64_t max_wait) const noexcept;
   /// How far the latest clock that disagrees is ahead of this one, counting this one before a jump.
   std::int64_t lag() const noexcept;
   /// The largest absolute difference from a peer.

@@ -36,11 +36,11 @@ void tell(signal_listener& x, unsigned what) noexcept {
 // listener stays alive until no handler is running.
 std::atomic<signal_listener*> listeners{nullptr};
 std::atomic<int> running_signal_handlers{0};
-std::atomic<pid_t> owner{0};
+std::atomic<pid_t> owning_process{0};
 
 void on_signal(int number) {
   const int errno_before = errno;
-  if (::getpid() != owner.load()) {
+  if (::getpid() != owning_process.load()) {
     // A forked child shares its parent's eventfds, so it falls back to the default action.
     ::signal(number, SIG_DFL);
     ::raise(number);  // delivered when this handler returns
@@ -71,7 +71,7 @@ bool stays(int number, const struct sigaction& now, const signal_rules::facts& a
 
 void add(signal_listener& x, const signal_rules::facts& about) {
   std::lock_guard lock{changing};
-  if (owner.exchange(::getpid()) != ::getpid()) {  // discard state inherited through fork
+  if (owning_process.exchange(::getpid()) != ::getpid()) {  // discard state inherited through fork
     listeners = nullptr;
     running_signal_handlers = 0;
   }
