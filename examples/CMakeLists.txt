@@ -71,11 +71,8 @@ target_link_libraries(shop PRIVATE coppice_runtime)
 set_target_properties(shop PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/shop)
 coppice_instrument(shop)
 
-# first: the first program of docs/start.md.
-add_executable(first first/first.cpp)
-target_link_libraries(first PRIVATE coppice_runtime_core)
-set_target_properties(first PROPERTIES
-                      RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/first)
+# first: the program of docs/concepts/actors.md.
+add_subdirectory(first)
 
 # supervision: the program of docs/concepts/supervision.md.
 add_executable(supervision supervision/supervision.cpp)

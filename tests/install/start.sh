@@ -1,6 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
-# Does what docs/start.md says, in its order, and compares what is printed with what it shows.
+# Does what docs/start.md and docs/concepts/actors.md say, in their order, and compares what is
+# printed with what they show.
 # Usage: start.sh SOURCE_DIR PREFIX COMPILER FLAGS
 # PREFIX is where Coppice is installed; the flags are what it was built with, or empty.
 #
@@ -15,7 +16,6 @@
 #                                         order but the last one, which comes after the others
 #   <!-- checked: installed -->           PREFIX replaces it; install.dev_command tests the command
 #   <!-- checked: dry run -->             run, but the build on its last line compiles nothing
-#   <!-- checked: examples.first_test --> that test compares it
 #   <!-- from FILE -->                    layout.snippets compares it
 #   ```diff                               applied
 # Times, ids, counts of handled messages and the width of columns may differ; `...` is anything.
@@ -74,7 +74,7 @@ done
 alike() {
   sed -E -e 's/[0-9-]{10}T[0-9:.]+[+-][0-9:]+/TIME/; s/\b([0-9a-f]{32}|[0-9a-f]{8})\b/ID/g' \
     -e 's/[0-9]+ (min|h|d) [0-9]+ (s|min|h)\b/N s/g; s/[0-9]+\.[0-9]+ s\b/N s/g' \
-    -e 's/\b(process|handled) [0-9]+/\1 N/g; s/ +/ /g; s/ $//' "$@"
+    -e 's/\b(process|handled|waiting) [0-9]+/\1 N/g; s/ +/ /g; s/ $//' "$@"
 }
 # pattern LINE: what matches it.
 pattern() {
@@ -174,34 +174,38 @@ block() {  # block LANGUAGE MARK TEXT
     diff:)
       patch -p0 <<<"$text" >"$out" 2>&1 || fail "this does not apply:" "$text" "$out"
       ;;
-    *:from\ * | ':checked: examples.first_test') ;;
+    *:from\ *) ;;
     *) fail "nobody checks this block:" "$text" ;;
   esac
   echo "ok      ${1:-output}: ${text%%$'\n'*}"
 }
 
-cd "$source" || exit 2
-blocks=0 mark='' inside='' language='' text=''
-while IFS= read -r line <&3; do
-  if [ -n "$inside" ]; then
-    if [ "$line" = '```' ]; then
-      blocks=$((blocks + 1))
-      block "$language" "$mark" "$text"
-      mark='' inside='' text=''
-    else
-      text+=$line$'\n'
+follow() {  # follow PAGE LEAST-BLOCKS
+  cd "$source" || exit 2
+  local blocks=0 mark='' inside='' language='' text=''
+  while IFS= read -r line <&3; do
+    if [ -n "$inside" ]; then
+      if [ "$line" = '```' ]; then
+        blocks=$((blocks + 1))
+        block "$language" "$mark" "$text"
+        mark='' inside='' text=''
+      else
+        text+=$line$'\n'
+      fi
+    elif [[ $line == '```'* ]]; then
+      inside=1 language=${line#'```'}
+    elif [ "$line" = '<!-- first terminal: Ctrl-C -->' ]; then
+      since=$(wc -l <"$log")
+      kill -s INT "$running"
+      ended || fail "Ctrl-C: exit code $?" "" "$log"
+      echo "ok      Ctrl-C"
+    elif [[ $line =~ ^'<!-- '(.*)' -->'$ ]]; then
+      mark=${BASH_REMATCH[1]}
     fi
-  elif [[ $line == '```'* ]]; then
-    inside=1 language=${line#'```'}
-  elif [ "$line" = '<!-- first terminal: Ctrl-C -->' ]; then
-    since=$(wc -l <"$log")
-    kill -s INT "$running"
-    ended || fail "Ctrl-C: exit code $?" "" "$log"
-    echo "ok      Ctrl-C"
-  elif [[ $line =~ ^'<!-- '(.*)' -->'$ ]]; then
-    mark=${BASH_REMATCH[1]}
-  fi
-done 3<"$source/docs/start.md"
-[ $blocks -gt 20 ] || fail "only $blocks blocks were found" ""
-[ -z "$running" ] || fail "the first terminal still runs" ""
-echo "all $blocks blocks are as the page says"
+  done 3<"$source/$1"
+  [ $blocks -ge "$2" ] || fail "only $blocks blocks were found in $1" ""
+  [ -z "$running" ] || fail "the first terminal still runs" ""
+  echo "all $blocks blocks are as $1 says"
+}
+follow docs/start.md 20
+follow docs/concepts/actors.md 7
