@@ -23,8 +23,12 @@ class Section:
         return [page for entry in self.entries
                 for page in (entry.pages() if isinstance(entry, Section) else [(self, entry)])]
 
+    def section_of(self, page: str) -> "Section":
+        [section] = [section for section, name in self.pages() if name == page]
+        return section
+
     def add_after(self, earlier: str, page: str) -> None:
-        [section] = [section for section, name in self.pages() if name == earlier]
+        section = self.section_of(earlier)
         section.entries.insert(section.entries.index(earlier) + 1, page)
 
     def as_setting(self) -> list[object]:
@@ -64,12 +68,17 @@ def add_listed(top: Section, name: str, text: str, placed: set[str]) -> None:
 def navigation(pages: dict[str, str]) -> Section:
     """`pages` has the text of each Markdown file, by its path from the root."""
     manual, examples, internals = "docs/README.md", "examples/README.md", "docs/internals/README.md"
+    changelog = "docs/changelog.md"
     top = Section("", [Section("Home", ["README.md"])])
     placed = {"README.md", manual, examples, internals, INDEX}
     add_listed(top, manual, pages[manual], placed)
     first_section, first_page = top.pages()[1]
     first_section.entries.insert(first_section.entries.index(first_page), manual)
     top.add_after("docs/reference.md", INDEX)
+    releases = [page for page in dict.fromkeys(linked_files(changelog, pages[changelog]))
+                if page.startswith("docs/releases/")]
+    top.section_of(changelog).add_section("Release notes").entries += releases
+    placed.update(releases)
     for title, name in ("Examples", examples), ("Internals", internals):
         section = top.add_section(title)
         section.entries.append(name)

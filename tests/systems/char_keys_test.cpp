@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The step for `char` keys in docs/upgrading.md. Release 0.5 (e50c3cf9) wrote the golden rows, when
-// this file was compiled against it with -funsigned-char -DWRITE_GOLDEN_ROWS.
+// The step for `char` keys in docs/releases/0.6.md. Release 0.5 (e50c3cf9) wrote the golden rows,
+// when this file was compiled against it with -funsigned-char -DWRITE_GOLDEN_ROWS.
 #include "golden_rows.hpp"
 
 #include <coppice/runtime/durable/index.hpp>

@@ -64,7 +64,7 @@ class Meters(Cluster):
 
 
 def roll_back_to_0_3() -> None:
-    """Checks what docs/upgrading-early.md says of rows, calendar reminders and status 401."""
+    """Checks what docs/releases/0.4.md says of rows, calendar reminders and status 401."""
     with Meters() as cluster:
         first, last = cluster.nodes[0], cluster.nodes[-1]
 
