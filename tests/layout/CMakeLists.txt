@@ -89,10 +89,16 @@ set_tests_properties(layout.new_python layout.new_python_refuses_what_it_should
                      PROPERTIES LABELS lint)
 set_tests_properties(layout.new_python PROPERTIES SKIP_RETURN_CODE 77)
 
-# Each row of the semantics names its test.
+# Each row of the semantics and of the guarantees has a test.
 add_test(NAME layout.semantics
          COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/semantics.sh ${PROJECT_SOURCE_DIR})
 set_tests_properties(layout.semantics PROPERTIES COST 40 LABELS layout)
+add_test(NAME layout.guarantees
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/guarantees.sh ${PROJECT_SOURCE_DIR})
+add_test(NAME layout.guarantees_refuses_what_it_should
+         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_guarantees.sh)
+set_tests_properties(layout.guarantees layout.guarantees_refuses_what_it_should
+                     PROPERTIES LABELS layout)
 
 add_executable(planted_outcomes planted_outcomes.cpp)
 target_link_libraries(planted_outcomes PRIVATE doctest_main coppice_actors)
