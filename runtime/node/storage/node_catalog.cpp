@@ -5,6 +5,7 @@
 #include <coppice/runtime/catalog/rollout_gate_private.hpp>
 #include <coppice/runtime/catalog/row_copier_private.hpp>
 #include <coppice/runtime/catalog/scan_private.hpp>
+#include <coppice/runtime/catalog/survey_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/epoch_stamp_private.hpp>
@@ -85,48 +86,32 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   }
 
   void on(const catalog_page_due&) {
-    if (!needs_survey()) {
-      is_surveying_ = false;
-      return;
-    }
-    if (survey_stamps_.size() < shards_.size()) return read_survey_stamp();
+    if (!survey_.continue_if_needed(of_.stopping)) return;
     auto question = survey_.question();
-    if (!question) return end_survey(store::home_shard);
+    if (!question) return write_survey();
     ask(shards_.each[survey_.shard()], std::move(*question), longest_wait)
-        .then([this, since = cell_->now()](const result<store::record>& page) {
-          if (page) survey_.take(*page);
-          if (page) log_survey_progress(page->rows.size());
-          // The scan takes about a fifth of the store's time.
-          const milliseconds rest{4 * (cell_->now() - since + 1)};
-          send_after(page ? std::min(rest, poll) : poll, catalog_page_due{});
+        .then([this, since = cell_->now()](const result<store::record>& answer) {
+          const auto [pause, progress] = survey_.on_read(answer, since, cell_->now());
+          if (!progress.empty()) of_.log.remark(cluster_options::weight::info, progress);
+          send_after(pause, catalog_page_due{});
         });
   }
 
  private:
-  using phase = catalog_announcement::phase;
   static constexpr milliseconds starting_poll{10}, held_poll{100}, poll{1'000};
-  static constexpr tick compare_again_ms = 30'000, progress_log_ms = 10'000, tree_wait_ms = 1'000,
-                        queue_wait_ms = 60'000, retry_shards_ms = 5'000;
+  static constexpr tick compare_again_ms = 30'000, tree_wait_ms = 1'000, queue_wait_ms = 60'000,
+                        retry_shards_ms = 5'000;
   static constexpr std::size_t max_unreadable = 100;
   static constexpr const char* history_prefix = "k/%builds/";  // no escaped id contains "%b"
   static constexpr const char* held_prefix = "k/%held/";
   static constexpr std::uint32_t max_nodes = 10'000, max_holds = 10'000;
 
-  bool has_peer(phase in, bool has_lower_name = false) const {
-    return std::ranges::any_of(peers_, [&](const catalog_peer& p) {
-      return p.said.now == in && (!has_lower_name || p.name < of_.options.node);
-    });
-  }
-
-  /// An earlier release leaves no mark in the store. So the catalog is known to be complete only
-  /// after a scan: while nodes that have not met one since keep running, or the stamp is current.
   void follow_peers() {
     if (!hosts_) return;
     peers_ = hosts_->catalog_peers();
-    has_earlier_release_ = hosts_->has_met_earlier_release() || has_peer(phase::earlier_release);
-    if (has_earlier_release_) catalog_.is_complete_ = is_survey_valid_ = false;
-    else if (has_peer(phase::complete) && !catalog_.is_complete_.exchange(true))
-      catalog_.compare_again();
+    const bool is_news = survey_.follow(peers_, hosts_->has_met_earlier_release());
+    catalog_.is_complete_ = survey_.is_complete();
+    if (is_news) catalog_.compare_again();
     // A peer that is held back needs to know whether this node can read those entries.
     std::set<std::uint64_t> disputed;
     for (const catalog_peer& p : peers_)
@@ -185,7 +170,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     is_sampling_ = true;
     sampling_since_ = cell_->now();
     sample_ = catalog_scan::sample(shards_.size());
-    is_sample_final_ = catalog_.is_complete_ || has_surveyed_;
+    is_sample_final_ = survey_.is_sample_final();
     build_ = describe_build(cell_->home());
     if (!hosts_ || has_compared_) return continue_sample();
     read_for_sample({{}, max_nodes, history_prefix, end_of_prefix(history_prefix)},
@@ -202,13 +187,9 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
                     });
   }
 
-  /// Once for each process and shard, before its first sample there.
   void check_stamp() {
     read_for_sample(epoch_stamps::question(), [this](const store::record& found) {
-      const epoch_stamps stamps{found, witness_.is_0_3_retired};
-      checked_stamps_.insert(sample_.shard());
-      if (stamps.is_current(stamps.of_catalog)) ++current_stamps_;
-      if (current_stamps_ == shards_.size() && !has_earlier_release_)
+      if (survey_.check_stamp(sample_.shard(), found))
         catalog_.is_complete_ = is_sample_final_ = true;
     });
   }
@@ -223,7 +204,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   void continue_sample() {
     ++sample_step_;
     while (waits_for_silent_shard()) sample_.skip_shard();
-    if (!checked_stamps_.contains(sample_.shard())) return check_stamp();
+    if (!survey_.has_checked_stamp(sample_.shard())) return check_stamp();
     if (!sample_.question()) sample_.look_for_dropped_events(build_);
     if (auto question = sample_.question())
       return read_for_sample(std::move(*question),
@@ -274,16 +255,9 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     record_holds();
     if (why_not.empty() && !has_noted_build_) note_build();
     if (why_not.empty() && !is_recording_keys_) record_keys();
-    if (unchecked_shards_ == 0 && needs_survey() && !std::exchange(is_surveying_, true)) {
-      survey_ = catalog_scan::everything(shards_.size());
-      survey_stamps_.clear();
-      survey_reason_.clear();
-      is_survey_valid_ = !has_earlier_release_;
+    if (!of_.stopping && survey_.begin_if_needed(unchecked_shards_))
       send_after(poll, catalog_page_due{});
-    }
-    catalog_announcement own{catalog_.is_complete_ ? phase::complete
-                             : is_surveying_       ? phase::scanning
-                                                   : phase::unknown};
+    catalog_announcement own{survey_.phase()};
     own.reads_checked_tokens = true;
     for (const unreadable_entry& entry : unreadable_) own.unreadable.push_back(entry.identity);
     if (hosts_) hosts_->announce_catalog(std::move(own));
@@ -395,54 +369,18 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   // ---- the scan of the whole store --------------------------------------------------------------
 
-  bool needs_survey() const {
-    return !catalog_.is_complete_ && !(has_surveyed_ && has_earlier_release_) &&
-           !has_peer(phase::scanning, true) && !of_.stopping;
-  }
-
-  void read_survey_stamp() {
-    ask(shards_.each[survey_stamps_.size()], epoch_stamps::question(), longest_wait)
-        .then([this](const result<store::record>& found) {
-          if (!found) return void(send_after(poll, catalog_page_due{}));
-          const epoch_stamps stamps{*found, witness_.is_0_3_retired};
-          survey_stamps_.push_back(stamps.current);
-          if (!stamps.is_current(stamps.of_catalog))
-            survey_reason_ = stamps.why_not_current(stamps.of_catalog);
-          surveyed_rows_ = 0;
-          log_progress_at_ = cell_->now() + poll.count();
-          send(self(), catalog_page_due{});
-        });
-  }
-
-  /// Says nothing about a short scan.
-  void log_survey_progress(std::size_t rows) {
-    surveyed_rows_ += rows;
-    if (rows == 0 || cell_->now() < log_progress_at_) return;
-    log_progress_at_ = cell_->now() + progress_log_ms;
-    std::string text =
-        "scanning the store to complete its catalog: " + std::to_string(surveyed_rows_) +
-        " rows read";
-    if (!survey_reason_.empty()) text += "; " + std::exchange(survey_reason_, {});
-    of_.log.remark(cluster_options::weight::info, text);
-  }
-
-  /// The home gets the missing rows, and then each shard its stamp.
-  void end_survey(std::size_t shard) {
-    const auto finish = [this, shard](const result<store::written>& outcome) {
-      if (!outcome) return void(send_after(poll, catalog_page_due{}));
-      if (shard + 1 < shards_.size()) return end_survey(shard + 1);
-      follow_peers();
-      is_surveying_ = false;
-      has_surveyed_ = true;
-      if (is_survey_valid_) catalog_.is_complete_ = true;
+  void write_survey() {
+    const auto proceed = [this](const result<store::written>& outcome) {
+      follow_peers();  // an earlier release may have appeared since the last poll
+      survey_.on_written(outcome.has_value());
+      if (!outcome) return void(send_after(catalog_survey::retry_delay, catalog_page_due{}));
+      if (survey_.is_scanning()) return write_survey();
+      catalog_.is_complete_ = survey_.is_complete();
       if (!stored_.is_complete) catalog_.compare_again();
     };
-    std::vector<store::piece> rows;
-    if (shard == store::home_shard) rows = survey_.missing_rows();
-    if (const std::uint64_t stamp = survey_stamps_[shard]; stamp != 0 && is_survey_valid_)
-      rows.push_back(epoch_stamps::catalog_row(stamp));
-    if (rows.empty()) return finish(store::written{});
-    ask(shards_.each[shard], catalog_change(std::move(rows)), longest_wait).then(finish);
+    std::vector<store::piece> rows = survey_.rows_to_write();
+    if (rows.empty()) return proceed(store::written{});
+    ask(shards_.each[survey_.shard()], catalog_change(std::move(rows)), longest_wait).then(proceed);
   }
 
   node_catalog& catalog_;
@@ -452,9 +390,6 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   const ref<copy_rows> copier_;
   std::vector<catalog_peer> peers_;
   std::set<std::uint64_t> disputed_;
-  bool has_earlier_release_ = false;
-  std::set<std::size_t> checked_stamps_;  ///< their shards
-  std::size_t current_stamps_ = 0;
   index_witness& witness_ = context_of(*cell_).index_peers;
   const tick started_at_ = cell_->now();
   /// Of each shard, after which this node has outdated its stamps.
@@ -476,12 +411,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   tick recall_at_ = 0, awaits_tree_since_ = started_at_;
   group_hold hold_ = group_hold::undecided;  ///< as last told to the groups
 
-  catalog_scan survey_ = catalog_scan::everything();
-  bool is_surveying_ = false, is_survey_valid_ = false, has_surveyed_ = false;
-  std::vector<std::uint64_t> survey_stamps_;  ///< by shard, from before its first page
-  std::string survey_reason_;  ///< empty once it is logged
-  std::uint64_t surveyed_rows_ = 0;
-  tick log_progress_at_ = 0;
+  catalog_survey survey_{of_.options.node, shards_.size(), witness_.is_0_3_retired};
 };
 
 void node_catalog::start() {
