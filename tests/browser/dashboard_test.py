@@ -38,6 +38,19 @@ def count_requests(page: Browser, part: str) -> int:
                              .filter(entry => entry.name.includes(arguments[0])).length""", part))
 
 
+def sign_in(page: Browser, shop: Shop, node: int) -> None:
+    page.open(dashboard_of(shop.nodes[node]))
+    page.see("input[type=password]:focus")
+    page.press(shop.token + ENTER)
+    page.see("[aria-label=Nodes]")
+
+
+def open_supervisors(page: Browser) -> list[str]:
+    """Waits until the tree has finished opening."""
+    page.see(".tree:not([aria-busy=true])")
+    return page.texts("tr[aria-expanded=true] .name")
+
+
 def signing_in_needs_the_token_and_stores_it_nowhere(page: Browser, shop: Shop) -> None:
     page.open(dashboard_of(shop.nodes[0]))
     page.see("input[type=password]:focus")
@@ -49,6 +62,40 @@ def signing_in_needs_the_token_and_stores_it_nowhere(page: Browser, shop: Shop) 
     stored = page.run("""return JSON.stringify([localStorage, sessionStorage, document.cookie,
                                                 location.href, document.body.outerHTML])""")
     require(shop.token not in stored, "the token is stored outside the page's memory")
+
+
+def the_tree_opens_breadth_first_within_its_limits(page: Browser, shop: Shop) -> None:
+    def ids(prefix: str, count: int) -> list[str]:
+        return [f"{prefix}{i}" for i in range(count)]
+
+    # For each node, the children of each supervisor, and the supervisors that must open.
+    trees = {
+        "alpha": ({"top": ["a", "large", "b"], "a": ["deep", "small"], "deep": ids("d", 30),
+                   "small": ["s"], "large": ids("l", 200), "b": ids("b", 30)},
+                  ["a", "small", "b"]),
+        "beta": ({"top": ids("s", 20), **{name: ["x"] for name in ids("s", 20)}}, ids("s", 16))}
+    page.run("""const [trees] = arguments, fetchFromNode = fetch;
+      window.fetch = async (url, options) => {
+        const supervisors = trees[url.match(/nodes\\/(.*)\\/children/)?.[1]]?.[0];
+        if (!supervisors) return fetchFromNode(url, options);
+        const path = new URL(url, location).searchParams.get('path') ?? `/${url.split('/')[3]}/top`;
+        const all = supervisors[path.split('/').at(-1)];
+        const children = all.slice(0, 50).map(id => ({
+          id, path: `${path}/${id}`, supervisor: id in supervisors, kind: '', state: 'running',
+          incarnation: 1, restarts: 0, waiting: 0, handled: 0, up_ms: 0}));
+        return Response.json({path, strategy: 'one_for_one', offset: 0, total: all.length, children});
+      }""", trees)
+    for node, (_, expected) in trees.items():
+        show(page, "Overview")
+        page.click("[aria-label=Nodes] a.name", node)
+        page.see(f"[aria-label='/{node}/top']")
+        opened = open_supervisors(page)
+        require(opened == expected, f"{node} has opened {opened}")
+    page.click("tr[aria-expanded=true]", "s0")
+    show(page, "Overview")
+    page.click("[aria-label=Nodes] a.name", "beta")
+    require(open_supervisors(page) == ids("s", 16)[1:], "a closed supervisor has opened again")
+    sign_in(page, shop, 0)  # restores `fetch`
 
 
 def the_charts_show_traffic(page: Browser, shop: Shop) -> None:
@@ -107,6 +154,33 @@ def older_and_restarted_nodes_distort_no_count(page: Browser, shop: Shop) -> Non
     require("without 1 older node" in text and "NaN" not in text, "the older node is not set apart")
 
 
+def short_node_names_stay_whole_at_each_width(page: Browser, shop: Shop) -> None:
+    names = ["node-0", "a-name-of-20-letters", "x" * 200]
+    show(page, "Overview")
+    for width in [*range(900, 1440, 40), 1240, 1280, 1440]:
+        page.command("POST", "/window/rect", width=width, height=1000)
+        broken = page.run("""return (async () => {
+          const [token, names] = arguments;
+          const load = name => import(new URL(name, document.querySelector('script[type=module]').src));
+          const [{render}, {History}, {overview}, {groups}] =
+            await Promise.all(['dom.js', 'history.js', 'overview.js', 'groups.js'].map(load));
+          const headers = {Authorization: `Bearer ${token}`};
+          let text = await (await fetch('/api/dashboard/cluster', {headers})).text();
+          ['alpha', 'beta', 'gamma'].forEach((old, i) => (text = text.replaceAll(old, names[i])));
+          const cluster = JSON.parse(text), history = new History();
+          history.record(cluster, 1);
+          const view = document.querySelector('.view').cloneNode();
+          document.querySelector('main').append(view);
+          render(view, [overview, groups].map(draw => draw({cluster, history, params: {}})));
+          const broken = [...view.querySelectorAll('td > a.name')].filter(link =>
+            link.getClientRects().length > 1 || link.offsetWidth > link.parentNode.offsetWidth);
+          view.remove();
+          return broken.map(link => link.textContent);
+        })()""", shop.token, names)
+        require(set(broken) == {names[-1]}, f"at {width} px, these names break: {set(broken)}")
+    page.command("POST", "/window/rect", width=1400, height=1000)
+
+
 def a_crash_appears_with_its_cause(page: Browser, shop: Shop) -> None:
     call(shop.nodes[1], "/crash", cause=markup("cause"))
     show(page, "Timeline")
@@ -122,6 +196,11 @@ def the_tree_works_by_keyboard_and_survives_a_refresh(page: Browser, shop: Shop)
     page.tab_to("nav a", "Tree")
     page.press(ENTER)
     page.see("[aria-label='/shop']")
+    opened = open_supervisors(page)
+    require("carts" in opened and "sessions" not in opened, f"the tree has opened {opened}")
+    for _ in opened:
+        page.click("tr[aria-level='1'][aria-expanded=true]")
+    page.run("document.querySelector('main').focus()")
     page.tab_to("tr.actor")
     page.press(END)
     page.see("tr.actor:focus", "http")
@@ -320,9 +399,7 @@ def the_page_reconnects_to_its_lost_node(page: Browser, shop: Shop) -> None:
 
 
 def a_node_without_the_admin_role_links_to_its_peers(page: Browser, shop: Shop) -> None:
-    page.open(dashboard_of(shop.nodes[1]))
-    page.see("input[type=password]:focus")
-    page.press(shop.token + ENTER)
+    sign_in(page, shop, 1)
     page.see(f"a[href^='{dashboard_of(shop.nodes[0])}']", "Open on alpha")
     page.click("[aria-label=Nodes] button", "Drain")
     confirm(page, "Drain beta?", "beta is draining")
@@ -354,9 +431,11 @@ def check_page(page: Browser) -> None:
 
 STEPS = [
     signing_in_needs_the_token_and_stores_it_nowhere,
+    the_tree_opens_breadth_first_within_its_limits,
     the_charts_show_traffic,
     a_labelled_actor_is_counted_and_found,
     older_and_restarted_nodes_distort_no_count,
+    short_node_names_stay_whole_at_each_width,
     a_crash_appears_with_its_cause,
     the_tree_works_by_keyboard_and_survives_a_refresh,
     a_retried_dead_letter_arrives,

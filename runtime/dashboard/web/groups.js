@@ -6,7 +6,7 @@ import {h} from './dom.js';
 import {count, duration, latency, plural, sum} from './format.js';
 import {href, setParams} from './route.js';
 import {badge, card, empty, missingNodes, muted, note, number, table} from './widgets.js';
-import {field, form, submit, textInput} from './widgets.js';
+import {field, form, nameLink, submit, textInput, wholeIfShort} from './widgets.js';
 
 function status(cluster, row) {
   const {summary, status: reply} = cluster.nodes.find(node => node.name === row.node);
@@ -26,13 +26,14 @@ function peers({places}) {
       'span',
       {key: place.node},
       i > 0 && ', ',
-      place.node,
+      h('span', {class: wholeIfShort(place.node)}, place.node),
       place.state !== 'up' && [' ', badge(place.state)],
       place.bypassed && [' ', badge('bypassed')],
     ),
   );
 }
 
+const nodeLink = ({node, path}) => nameLink(href('tree', {node, q: path}), node);
 const nodeRank = row => (row.hosted === false ? muted('none') : count(row.rank ?? 0));
 
 function lastFailover({last_failover: last}) {
@@ -76,7 +77,7 @@ function group(cluster, path, rows) {
       muted(`${kind} · ${running}`),
       table(
         [
-          ['Node', row => h('a.name', {href: href('tree', {node: row.node, q: path})}, row.node)],
+          ['Node', nodeLink],
           ['Status', row => status(cluster, row)],
           ...(rows.some(row => row.rank || row.on_probation) ? [['Rank', nodeRank, 'number']] : []),
           [`${member}s`, row => `${count(row.running)} of ${count(row.copies)}`, 'number'],
@@ -97,14 +98,14 @@ function group(cluster, path, rows) {
 function registry(path, rows) {
   const entries = count(sum(rows.map(row => row.own_entries)));
   return h(
-    'div.group',
+    'div.registry',
     {key: path},
     card(
       path,
       muted(`registry · ${entries} registered`),
       table(
         [
-          ['Node', row => h('a.name', {href: href('tree', {node: row.node, q: path})}, row.node)],
+          ['Node', nodeLink],
           ['Entries', row => number(row.entries), 'number'],
           ['Registered here', row => number(row.own_entries), 'number'],
         ],

@@ -8,7 +8,7 @@ import {h} from './dom.js';
 import * as format from './format.js';
 import {href, setParams} from './route.js';
 import {topology} from './topology.js';
-import {badge, card, empty, muted, name, note, notice, select, table} from './widgets.js';
+import {badge, card, empty, muted, name, nameLink, note, notice, select, table} from './widgets.js';
 
 const maxProblems = 8;
 const latencies = [
@@ -123,7 +123,7 @@ function nodeTable(cluster, history) {
       [
         'Node',
         node => [
-          h('a.name', {href: href('tree', {node: node.name})}, node.name),
+          nameLink(href('tree', {node: node.name}), node.name),
           note([node.zone && `zone ${node.zone}`, ...node.roles].filter(Boolean).join(', ')),
         ],
       ],

@@ -12,7 +12,7 @@ import {href} from './route.js';
 import {waitingMessages} from './waiting.js';
 import * as ui from './widgets.js';
 
-const queueLink = (queue, content = queue) => h('a.name', {href: href('queues', {queue})}, content);
+const queueLink = (queue, content = queue) => ui.nameLink(href('queues', {queue}), content);
 const oldest = row => (row.oldest_ms > 0 ? duration(row.oldest_ms) : ui.muted('–'));
 
 /** The API gives `lag` only for a queue on Kafka, and null if the node does not know it. */

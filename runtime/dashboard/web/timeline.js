@@ -34,7 +34,7 @@ function kindOf({kind, text}) {
 function description(event) {
   return [
     kindOf(event).aboutActor
-      ? h('a.name', {href: href('tree', {node: event.node, q: event.subject})}, event.subject)
+      ? ui.nameLink(href('tree', {node: event.node, q: event.subject}), event.subject)
       : ui.name(event.subject),
     event.count > 1 && h('span.tag', `${count(event.count)} times`),
     event.trace && h('a.tag', {href: href('traces', {id: event.trace})}, 'Show trace'),

@@ -14,6 +14,7 @@ import * as ui from './widgets.js';
 
 const pageSize = 50;
 const maxOpen = 16; // each open supervisor is polled
+const maxInitialRows = 50;
 const searchDelayMs = 300,
   searchIntervalMs = 5000;
 
@@ -24,6 +25,7 @@ class TreeState {
   open = new Set();
   selected = null; // a path
   #pages = new Map(); // by path: {offset, latest}
+  #opening = {paths: [''], tried: 0, rows: 0}; // see `openInitially`
 
   constructor(node) {
     this.node = node;
@@ -34,7 +36,37 @@ class TreeState {
     redraw();
   }
 
+  get isOpening() {
+    return this.#opening.paths.length > 0;
+  }
+
+  /**
+   * Opens supervisors breadth first, until the user opens or closes one. A supervisor whose
+   * children do not fit stays closed. Each draw continues with the responses that have arrived.
+   */
+  openInitially() {
+    const opening = this.#opening;
+    while (this.isOpening) {
+      const [path] = opening.paths;
+      const {data, error} = this.childrenOf(path);
+      if (!data && !(error && path)) return;
+      opening.paths.shift();
+      const rows = opening.rows + Math.max(1, data?.total ?? Infinity);
+      if (path && rows > maxInitialRows) {
+        this.#pages.delete(path);
+        continue;
+      }
+      if (path) this.open.add(path);
+      opening.rows = rows;
+      if (rows >= maxInitialRows) continue;
+      for (const child of data.children)
+        if (child.supervisor && child.state === 'running' && opening.tried++ < maxOpen)
+          opening.paths.push(child.path);
+    }
+  }
+
   toggle(path) {
+    this.#opening.paths = [];
     if (!this.open.delete(path)) this.open.add(path);
     if (this.open.size > maxOpen)
       this.open.delete([...this.open].find(other => !`${path}/`.startsWith(`${other}/`)));
@@ -110,7 +142,7 @@ function onKey(event, tree, lines, line) {
   handler();
 }
 
-function grid(tree, lines) {
+function grid(tree, lines, isOpening = false) {
   const actors = lines.filter(line => line.actor);
   const tabStop = actors.find(line => line.actor.path === tree.selected) ?? actors[0];
   const row = line => {
@@ -147,7 +179,7 @@ function grid(tree, lines) {
   };
   return h(
     'table.table.tree',
-    {role: 'treegrid', 'aria-label': 'Supervision tree'},
+    {role: 'treegrid', 'aria-label': 'Supervision tree', 'aria-busy': isOpening},
     h(
       'thead',
       h(
@@ -163,13 +195,12 @@ function grid(tree, lines) {
 
 /** Returns the card, and the lines in it. */
 function wholeTree(tree) {
+  tree.openInitially();
   const root = tree.childrenOf('');
   const lines = root.data ? linesBelow(tree, '', 0) : [];
   const about = root.data && ui.muted(`${root.data.strategy} supervisor`);
-  return [
-    ui.card(root.data?.path ?? 'Tree', about, root.data ? grid(tree, lines) : ui.loaded(root)),
-    lines,
-  ];
+  const content = root.data ? grid(tree, lines, tree.isOpening) : ui.loaded(root);
+  return [ui.card(root.data?.path ?? 'Tree', about, content), lines];
 }
 
 function searchResults(tree, q) {

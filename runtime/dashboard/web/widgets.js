@@ -17,7 +17,10 @@ export function toneOf(status) {
 
 export const badge = (text, tone = toneOf(text)) =>
   h('span.badge', {class: tone}, icon(tone), text);
-export const name = text => h('span.name', text);
+/** The class that keeps a short name on one line. A longer one may break anywhere. */
+export const wholeIfShort = text => typeof text === 'string' && text.length <= 20 && 'whole';
+export const name = text => h('span.name', {class: wholeIfShort(text)}, text);
+export const nameLink = (href, text) => h('a.name', {href, class: wholeIfShort(text)}, text);
 export const muted = (...content) => h('span.muted', content);
 export const note = (...content) => h('div.note', content);
 export const number = n => (n ? format.count(n) : muted('0'));
