@@ -2,6 +2,7 @@
 #include <coppice/runtime/command/help/command_page.hpp>
 
 #include <algorithm>
+#include <array>
 #include <span>
 #include <string_view>
 
@@ -21,6 +22,11 @@ otherwise, it exits with 0 on success and with 1 if it has failed. It exits with
 invalid, and some commands also do if they refuse to begin.
 
 )";
+
+constexpr std::string_view table_head = "\n| Argument | Meaning |\n|---|---|\n";
+
+/// Most commands take these options, so the page describes them once.
+constexpr std::array<std::string_view, 3> common_flags{"--config", "--certificate", "--key"};
 
 /// Escapes what Markdown would interpret, except between backquotes.
 std::string markdown(std::string_view text) {
@@ -62,31 +68,76 @@ std::string table_row(const std::string& label, const parameter& of) {
   return "| `" + label + "` | " + markdown(full_text(of)) + " |\n";
 }
 
-std::string markdown_section(const command_description& command) {
+/// The first definition of each of `common_flags`.
+std::vector<parameter> common_options(const std::vector<command_description>& commands) {
+  std::vector<parameter> found;
+  for (const std::string_view flag : common_flags) {
+    const auto has_flag = [flag](const parameter& option) { return option.flags.back() == flag; };
+    for (const command_description& command : commands) {
+      const auto option = std::ranges::find_if(command.options, has_flag);
+      if (option == command.options.end()) continue;
+      found.push_back(*option);
+      break;
+    }
+  }
+  return found;
+}
+
+/// A command that gives a common flag another meaning or default keeps its own row for it.
+bool is_among(const parameter& option, const std::vector<parameter>& common) {
+  return std::ranges::any_of(common, [&option](const parameter& other) {
+    return flags_of(other) == flags_of(option) && full_text(other) == full_text(option);
+  });
+}
+
+std::string common_section(const std::vector<parameter>& common) {
+  std::string section = "\n## Common options\n\nEach command below names those that it takes.\n";
+  section += table_head;
+  for (const parameter& option : common) section += table_row(flags_of(option), option);
+  return section;
+}
+
+/// The sentence that names a command's common options; empty if it has none.
+std::string common_sentence(const std::vector<std::string>& flags) {
+  if (flags.empty()) return "";
+  std::string list;
+  for (const std::string& flag : flags) {
+    if (!list.empty()) list += &flag == &flags.back() ? " and " : ", ";
+    list.append("`").append(flag).append("`");
+  }
+  return "\nTakes [" + list + "](#common-options).\n";
+}
+
+std::string markdown_section(const command_description& command,
+                             const std::vector<parameter>& common) {
   const bool is_top = std::ranges::count(command.path, ' ') == 1;
   std::string rows;
   for (const parameter& argument : command.arguments)
     rows += table_row(placeholder_of(argument), argument);
-  for (const parameter& option : command.options)
-    if (option.flags.back() != "--help") rows += table_row(flags_of(option), option);
+  std::vector<std::string> taken;
+  for (const parameter& option : command.options) {
+    if (is_among(option, common)) taken.push_back(option.flags.back());
+    else if (option.flags.back() != "--help") rows += table_row(flags_of(option), option);
+  }
   const std::string notes = command.notes.empty() ? "" : "\n```\n" + command.notes + "\n```\n";
   return (is_top ? "\n## " : "\n### ") + command.path + "\n\n" + markdown(command.summary) +
-         "\n\n```\n" + usage_of(command) + "\n```\n" +
-         (rows.empty() ? "" : "\n| Argument | Meaning |\n|---|---|\n" + rows) + notes;
+         "\n\n```\n" + usage_of(command) + "\n```\n" + common_sentence(taken) +
+         (rows.empty() ? "" : std::string{table_head} + rows) + notes;
 }
 
 }  // namespace
 
 std::string command_page(const std::vector<command_description>& commands) {
+  const std::vector<parameter> common = common_options(commands);
   std::string overview = "| Command | Purpose |\n|---|---|\n", sections;
   for (const command_description& command : std::span{commands}.subspan(1)) {
-    sections += markdown_section(command);
+    sections += markdown_section(command, common);
     if (std::ranges::count(command.path, ' ') > 1) continue;
     const std::string name = command.path.substr(command.path.find(' ') + 1);
     overview.append("| [`").append(name).append("`](#coppice-").append(name).append(") | ");
     overview.append(markdown(command.summary)).append(" |\n");
   }
-  return std::string{markdown_opening} + overview + sections;
+  return std::string{markdown_opening} + overview + common_section(common) + sections;
 }
 
 }  // namespace coppice::command::help
