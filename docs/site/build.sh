@@ -21,6 +21,8 @@ run() { python3 -B "$tools/$1" "${@:2}"; }
 rm -rf $work
 run stage_headers.py $work/include
 doxygen $tools/api/Doxyfile
+# Doxygen 1.9 cannot omit one class's list of derived classes. Every actor would be in this one.
+sed -i '/^<p>Inherited by /d' $work/html/classcoppice_1_1actor__base.html
 run check_descriptions.py $work/xml
 
 run stage_manual.py $work

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Adds Doxygen's pages to the index of the site's search, and removes the listings of source files.
-It also makes the flags of the commands searchable.
+It also makes the flags of the commands searchable, and gives the guide's pages their keywords.
 
 Usage: extend_search.py XML_DIRECTORY SEARCH_INDEX
 """
@@ -14,6 +14,17 @@ from declarations import Declaration, read_declarations
 from listings import is_listing
 
 FLAG_PAGES = ("docs/commands.html#", "docs/concepts/settings.html#built-in-flags")
+# The common words that a page of the guide explains, and that its title lacks in this form. The
+# search knows no word stems, and would find a type or an option that has such a word in its name.
+KEYWORDS = {
+    "docs/concepts/supervision.html": "supervisor restart backoff",
+    "docs/concepts/failures.html": "retry timeout",
+    "docs/concepts/idempotency.html": "idempotent",
+    "docs/concepts/queues.html": "queue",
+    "docs/concepts/routes.html": "route",
+    "docs/concepts/cluster.html": "cluster",
+    "docs/concepts/testing.html": "test simulation",
+}
 
 
 def entry(found: Declaration, text: str, anchor: str = "") -> dict[str, str]:
@@ -47,6 +58,10 @@ def main(xml: Path, file: Path) -> None:
     for found in index["docs"]:
         if found["location"].startswith(FLAG_PAGES):
             found["text"] += flag_words(found["text"])
+    entries = {found["location"]: found for found in index["docs"]}
+    for page, words in KEYWORDS.items():
+        # The theme searches this title, but shows that of the page's first heading.
+        entries[page]["title"] += f" {words}"
     index["docs"] += [found for page in read_declarations(xml) for found in entries_of(page)]
     file.write_text(json.dumps(index))
 

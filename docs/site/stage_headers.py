@@ -9,9 +9,9 @@ import textwrap
 from collections.abc import Iterator
 from pathlib import Path
 
+from described_calls import describe_calls
 from public_headers import ROOT, old_headers, public_headers
-
-COMMENT = r"(?:^ *///.*\n)"
+from standard_names import COMMENT, link_earlier_types, move_listener_types
 
 
 def with_included(header: Path, seen: set[Path]) -> Iterator[str]:
@@ -34,11 +34,12 @@ def expand_aliases(text: str, header: Path) -> str:
     """
     def expand(alias: re.Match[str]) -> str:
         comment, indent, name, target = alias.groups()
+        defined = rf"\b(?:detail::)?{target}\b"
         definition = re.compile(
-            rf"^(?:struct|class|enum class) {target}\b[^;{{]*\{{(?:[^\n]*|.*?^)\}};$", re.M | re.S)
+            rf"^(?:struct|class|enum class) {defined}[^;{{]*\{{(?:[^\n]*|.*?^)\}};$", re.M | re.S)
         for source in [text] if indent else with_included(header, set()):
             if found := definition.search(source):
-                return comment + textwrap.indent(re.sub(rf"\b{target}\b", name, found[0]), indent)
+                return comment + textwrap.indent(re.sub(defined, name, found[0]), indent)
         return alias[0]
 
     return re.sub(rf"({COMMENT}*)^( *)using (\w+) = detail::(\w+);", expand, text, flags=re.M)
@@ -81,13 +82,17 @@ def format_comments(text: str) -> str:
 
 
 def main(folder: Path) -> None:
-    for name, source in public_headers().items():
-        text = mark_introduction(expand_aliases(source.read_text(), source))
+    sources = public_headers()
+    texts = {name: source.read_text() for name, source in sources.items()}
+    door, listener = "runtime/http/door.hpp", "runtime/http/listener.hpp"
+    texts[door], texts[listener] = move_listener_types(texts[door], texts[listener])
+    for name, source in sources.items():
+        text = mark_introduction(expand_aliases(describe_calls(texts[name], name), source))
         if name in old_headers():
             text = describe_main_class(text, source.stem)
         copy = folder / "coppice" / name
         copy.parent.mkdir(parents=True, exist_ok=True)
-        copy.write_text(format_comments(text))
+        copy.write_text(format_comments(link_earlier_types(text)))
 
 
 if __name__ == "__main__":

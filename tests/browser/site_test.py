@@ -52,6 +52,15 @@ def check_requests(page: Browser, site: str) -> None:
     assert not errors, f"the console shows {errors}"
 
 
+def first_results(page: Browser, site: str, query: str) -> list[str]:
+    """Returns the pages of the first three results. A query in the URL is searched as a whole."""
+    page.open(f"{site}?q={query}")
+    page.see(RESULT)
+    links = page.run("return [...document.querySelectorAll(arguments[0])].map(link => link.href)",
+                     f".md-search-result__item:nth-child(-n + 3) > {RESULT}:first-child")
+    return [re.split("[?#]", link)[0] for link in links]
+
+
 def search_finds_a_metric(page: Browser, site: str) -> None:
     page.open(site)
     page.click(".md-search__input")
@@ -70,6 +79,65 @@ def search_ranks_the_command_of_a_flag_first(page: Browser, site: str) -> None:
         page.press(flag)
         page.see(f".md-search-result__item:first-child {RESULT}[href*='commands.html']",
                  f"coppice {command}")
+
+
+def search_ranks_the_guide_high_for_common_words(page: Browser, site: str) -> None:
+    guide = (ROOT / "docs/README.md").read_text().partition("## Guide")[2].partition("\n## ")[0]
+    pages = {f"{site}docs/{name}.html"
+             for name in re.findall(r"^\d+\. \[.*?\]\((.*?)\.md\)", guide, re.M)}
+    for word in "supervisor", "durable", "retry", "timeout":
+        first = first_results(page, site, word)
+        assert pages.intersection(first), f"the first results for {word} are {first}"
+
+
+def search_ranks_a_specific_page_above_the_guide(page: Browser, site: str) -> None:
+    for query, expected in (("durable_ask", "api/classcoppice_1_1durable__ask.html"),
+                            ("supervisor_report", "api/classcoppice_1_1supervisor__report.html"),
+                            ("kafka", "docs/concepts/kafka.html")):
+        first = first_results(page, site, query)
+        assert site + expected in first, f"the first results for {query} are {first}"
+
+
+def builder_has_only_standard_names(page: Browser, site: str) -> None:
+    table = (ROOT / "docs/upgrading.md").read_text().partition("## Standard names")[2]
+    left_column = " ".join(re.findall(r"^\| (`.*?) \|", table, re.M))
+    earlier = set(re.findall(r"\w+", left_column)) - {"top", "http"}
+    assert {"single", "group_spec", "in_hand"} <= earlier, f"the earlier names are {earlier}"
+    page.open(f"{site}api/classcoppice_1_1children.html")
+    page.see(".memproto", "singleton", "const group_options &")
+    page.see(".fragment", ".max_in_flight = 16")
+    code = " ".join(page.texts(".memproto, .memberdecls td[class*=Item], .fragment"))
+    shown = earlier.intersection(re.findall(r"\w+", code))
+    assert not shown, f"the page shows {shown}"
+    assert "any_argument" not in code, "the page shows an overload that explains a mistake"
+
+
+def each_call_has_its_row_of_the_reference(page: Browser, site: str) -> None:
+    for name, call, row in (("children", "subscribe_volatile", "without storing or retrying them"),
+                            ("actor__base", "unlink", "Removes a link.")):
+        page.open(f"{site}api/classcoppice_1_1{name}.html")
+        page.see(".memitem", call, row)
+        bare = [text for text in page.texts(".memitem:not(:has(.memdoc p)) .memproto")
+                if "(" in text and not re.search(r"::~?(children|actor_base|operator=)\s+\(", text)]
+        assert not bare, f"these calls have no description: {bare}"
+        assert "Inherited by" not in page.texts(".contents")[0], f"{name} lists derived classes"
+
+
+def earlier_types_lead_to_the_standard_ones(page: Browser, site: str) -> None:
+    page.open(f"{site}api/index.html")
+    page.click("td a", "http::listener_state")
+    page.see(".title", "http::listener_state Struct")
+    page.open(f"{site}api/classcoppice_1_1http_1_1listener.html")
+    page.see(".contents", "#include <coppice/runtime/http/listener.hpp>", "Errors map to statuses")
+    page.open(f"{site}api/structcoppice_1_1queue__spec.html")
+    page.click(".textblock p:first-child a", "queue_options")
+    page.see(".title", "coppice::queue_options Struct")
+
+
+def navigation_lists_the_notes_of_each_release(page: Browser, site: str) -> None:
+    page.open(f"{site}docs/upgrading.html")
+    for notes in (ROOT / "docs/releases").glob("*.md"):
+        page.see(".md-nav[aria-label='Release notes'] a", f"Release {notes.stem}")
 
 
 def reference_leads_to_durable_and_back(page: Browser, site: str) -> None:
@@ -105,6 +173,12 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="coppice-test-", ignore_cleanup_errors=True) as folder:
         with served_site(Path(folder)) as site, Browser(Path(folder)) as page:
             for scenario in (search_finds_a_metric, search_ranks_the_command_of_a_flag_first,
+                             search_ranks_the_guide_high_for_common_words,
+                             search_ranks_a_specific_page_above_the_guide,
+                             builder_has_only_standard_names,
+                             each_call_has_its_row_of_the_reference,
+                             earlier_types_lead_to_the_standard_ones,
+                             navigation_lists_the_notes_of_each_release,
                              reference_leads_to_durable_and_back,
                              search_from_an_api_page_finds_a_qualified_name):
                 scenario(page, site)

@@ -6,8 +6,10 @@ var __search = {
     const words = query.replace(/\bcoppice::/g, "").match(/\w+/g) ?? [];
     // extend_search.py adds these words to the sections that define a flag. They outweigh titles.
     const flags = [...query.matchAll(/(?<![\w-])--([a-z][\w-]*)/g)]
-      .map(([, flag]) => `flag_${flag.replaceAll("-", "_")}^100000`);
-    // The theme treats the last word as a prefix. Repeating it gives an exact match more weight.
-    return [...flags, ...words, ...words.slice(-1)].join(" ");
+      .map(([, flag]) => `flag_${flag.replaceAll("-", "_")}^5000000`);
+    // The theme treats the last word as a prefix, and rare names such as `durable_ask` would then
+    // outweigh `durable` itself. The weight has a leading zero because the theme highlights it too.
+    const exact = words.map(word => `${word}^050`);
+    return [...flags, ...exact, ...words.slice(-1)].join(" ");
   },
 };
