@@ -60,7 +60,8 @@ constexpr backoff::operator detail::retry_options() const noexcept {
   return {.initial_delay = first, .max_delay = most, .max_attempts = tries};
 }
 
-/// Means that retries are immediate, or that there are none. No valid backoff equals it.
+/// In place of `retry_options`: a child restarts immediately, and a guard has no retries or no
+/// breaker. No valid backoff equals it.
 inline constexpr backoff no_backoff{std::chrono::milliseconds{0}, std::chrono::milliseconds{0}, 0};
 
 /// Success, or `errc::invalid` with a message that says what to change. `whose` is the message's

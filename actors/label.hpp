@@ -9,7 +9,8 @@ namespace coppice {
 
 /// Sets the actor's label, which tells operators what the actor works for when its path does not,
 /// as with the numbered children of a dynamic supervisor. The tree, the log and crash reports show
-/// it.
+/// it. `child_info`, `tree_node`, `log_record` and `crash_report` have it as `label`, and
+/// `supervisor_report` as `child_label`.
 ///
 ///     void on(const hello& h) { coppice::set_label(*this, "device " + h.serial); }
 ///

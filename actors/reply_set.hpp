@@ -65,7 +65,7 @@ class reply_set {
   reply_set(reply_set&&) = delete;
   ~reply_set() = default;
 
-  /// The deadline counts from when the request is sent.
+  /// Adds a request whose reply is `R`. The deadline counts from when the request is sent.
   template <class E, class... Es, bool CanTag = detail::can_tag_deferral<E>>
   void ask(const ref<Es...>& to, E event, milliseconds deadline) {
     detail::check_accepts<ref<Es...>, E>();
@@ -84,8 +84,9 @@ class reply_set {
     add();
   }
 
-  /// A function for a library to call, from any thread and at any time. Only its first call counts.
-  /// If all its copies are destroyed without a call, the entry fails with `unanswered`.
+  /// Adds an entry, which does not count towards `max_in_flight`, and returns the function that
+  /// completes it. A library may call that from any thread and at any time. Only its first call
+  /// counts. If all its copies are destroyed without a call, the entry fails with `unanswered`.
   std::function<void(result<R>)> callback(milliseconds deadline) {
     using envelope = detail::request_node<detail::callback_request<R>>;
     detail::request* const ready = pending_.add_callback(

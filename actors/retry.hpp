@@ -21,7 +21,8 @@ namespace coppice {
 using retry_options = detail::retry_options;
 
 /// A handler's reply that it has done nothing and wants the request again later. A guard retries
-/// the request. A queue delivers the message again, and does not count the attempt.
+/// the request. A queue delivers the message again, and does not count the attempt. The text
+/// is logged; see docs/concepts/monitoring.md#failed-work.
 ///
 ///     return coppice::retry_later("the bank is closed");
 inline error retry_later(std::string why) { return not_now(std::move(why)); }

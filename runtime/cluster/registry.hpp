@@ -79,7 +79,8 @@ struct registry_changed {
 
 /// Lists values by key, with a copy on each node that has a registry at the same path. A value
 /// lasts as long as the incarnation that has registered it. `E` needs a `name` and a `key`, and may
-/// contain refs. A restart of this actor keeps all entries and followers.
+/// contain refs. A restart of this actor keeps all entries and followers. Add it with
+/// `children::add`.
 template <class E>
 class registry final : public actor<detail::entry_update<E>> {
   static_assert(detail::checked_entry<E>());

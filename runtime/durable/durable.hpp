@@ -85,7 +85,8 @@ const schema* reply_schema_among([[maybe_unused]] const event_type& event) {
 }  // namespace detail
 
 /// The base class of an actor whose state survives its process. `State` is a default-constructible
-/// aggregate, and `Es` are the events that the actor handles. See docs/concepts/state.md.
+/// aggregate, and `Es` are the events that the actor handles. Add it as a keyed actor or a
+/// singleton. It has neither `offer` nor interleaved events. See docs/concepts/state.md.
 ///
 ///     struct total { int visits = 0; };
 ///     struct visit {
@@ -128,6 +129,7 @@ class durable : public actor<Es...> {
       : keeper_(*this->cell_, detail::codec_for(state_, (detail::allows_stale_read<Es>() || ...)),
                 &detail::reply_schema_among<Es...>, detail::is_partition_state<State>) {}
 
+  /// Returns the state for reading.
   const State& state() const noexcept { return state_; }
   /// Returns the state for modification. The reference is valid until the turn ends, even after a
   /// `co_await` or `commit`.
@@ -135,7 +137,8 @@ class durable : public actor<Es...> {
     keeper_.lend();
     return state_;
   }
-  /// Resets the state to its default value and deletes its record.
+  /// Resets the state to its default value, and cancels all reminders. It deletes the record, which
+  /// can leave a tombstone.
   void erase() {
     keeper_.erase();
     state_ = State{};

@@ -22,7 +22,8 @@ struct index_access;
 }
 
 /// The value of an indexed field: a bool, number, enum, string, duration or time, or an optional
-/// one. `std::nullopt` sorts first.
+/// one. `std::nullopt` sorts first, and is in no range. A route spells it `null`, except for
+/// strings.
 class index_value {
  public:
   /// No value, as for a missing bound.

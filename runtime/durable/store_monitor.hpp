@@ -17,7 +17,7 @@ struct poll_shards {
 }  // namespace detail
 
 /// An actor that lets a degraded mode depend on the store. It is unhealthy while its node finds a
-/// shard unreachable or full. See docs/concepts/overload.md.
+/// shard unreachable or full. Pass its ref in the mode's `when`. See docs/concepts/overload.md.
 ///
 ///     auto any = top.add<coppice::store_monitor>("store");
 ///     auto home = top.add<coppice::store_monitor>("home", 0);

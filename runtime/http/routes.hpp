@@ -109,6 +109,8 @@ class routes {
   routes& operator=(routes&& other) noexcept;
   ~routes();
 
+  /// Adds a route that turns a GET request into the event `E`, and asks `to`. `post`, `put` and
+  /// `patch` do the same for their methods.
   template <class E, class... Es>
   void get(std::string_view pattern, const ref<Es...>& to, route_options options = {}) {
     add<E>("GET", pattern, to, options);
@@ -152,6 +154,7 @@ class routes {
     append("GET", pattern, {}, options, detail::route::kind::events).feed = detail::feed_of(reader);
   }
   /// Serves pages of a journal. The parameters are the key's fields, and those of `journal_range`.
+  /// Keep the result of `children::journal_reader` in an `auto` variable, to pass it here.
   template <class Request, class Event>
   void get(std::string_view pattern, const detail::journal_address<Request, Event>& reader,
            route_options options = {}) {
@@ -174,8 +177,8 @@ class routes {
   }
 
   /// Requires a caller for every route that is neither public nor in a group. The fields of the
-  /// struct `Caller` override those of the same names in each request and frame. `check` must not
-  /// block.
+  /// struct `Caller` override those of the same names in each request and frame. They are strings,
+  /// integers, enums or bools. `check` must not block.
   template <class Caller>
   void authenticate(std::function<result<Caller>(const request&)> check) {
     list().authentication = detail::check_by_function<Caller>(std::move(check));
@@ -204,7 +207,8 @@ class routes {
   /// Lets the pages of an origin, such as `https://app.example.com`, use all routes (CORS).
   void allow_origin(std::string origin);
   /// While the mode is on, the earlier route with this method and pattern responds with 503. Open
-  /// streams and sockets stay open. Throws `bad_result` if there is no such route.
+  /// streams and sockets stay open. Throws `bad_result` if there is no such route. `method` is in
+  /// capitals, and is `GET` for streams and sockets. `pattern` is spelt as in the route.
   void disable_in(const detail::mode_flag& degraded, std::string_view method,
                   std::string_view pattern);
   /// Serves an OpenAPI 3.0 description of the other routes.

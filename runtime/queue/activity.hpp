@@ -12,7 +12,7 @@
 namespace coppice {
 
 /// The address of the activities that `children::activity` has added. Cheap to copy, and valid on
-/// its own node only.
+/// its own node only, so it cannot be stored or sent to another node.
 template <class E>
 class activity_ref {
  public:
@@ -27,7 +27,8 @@ class activity_ref {
   detail::cell_ptr partitions_;
 };
 
-/// The end of an activity, for the actor that has started it. Only the runtime can send it.
+/// The end of an activity, for the actor that has started it. Only the runtime can send it. Its
+/// handler returns `done`.
 template <class E>
 struct activity_result {
   E request;  ///< with the idempotency key that the runtime has filled in
@@ -119,7 +120,7 @@ struct handler_wrapper<stored_result<E>> {
 /// The call stores `request` with the current turn. After the commit, the activity's worker gets
 /// it, with retries, and `from` gets exactly one `activity_result<E>`. The activities of one actor
 /// on one ref run one after the other. An empty `idempotency_key` is filled with one that all
-/// attempts share.
+/// attempts share. The event needs a `name` and a `reply`.
 ///
 /// If a backlog is full or the request cannot be stored, the turn is rolled back when it ends and
 /// its own request fails. Throws `bad_result` if `to` is empty.

@@ -24,7 +24,7 @@ namespace coppice {
 /// The call stores `event` with the current turn, and delivers it after the commit, whatever fails
 /// later. A durable actor, a queue in the store or a topic applies it exactly once, in order per
 /// sender and receiver; a queue or a topic passes that order on for each `key` only. A queue on a
-/// broker gets it at least once.
+/// broker gets it at least once. The event needs a `name` and the reply `done`.
 ///
 /// If the receiver's backlog is full or the event cannot be stored, the turn is rolled back when it
 /// ends and its request fails. Throws `bad_result` if `to` is another kind of receiver.

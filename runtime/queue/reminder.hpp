@@ -62,7 +62,7 @@ void remind_after(durable<State, Es...>& actor, std::string_view name,
   detail::remind(actor, {name, detail::reminder_due_in(actor, delay), 0, false, true}, event);
 }
 
-/// Sets a periodic reminder. It first fires after one period, which is 10 ms or more. After
+/// Sets a periodic reminder. It first fires after one period, which is 10 ms to 10 years. After
 /// several missed periods it fires once. In `started()`, the same period and event as before leave
 /// the reminder's schedule alone, so that activations do not postpone it.
 template <class E, class State, class... Es>
@@ -90,7 +90,7 @@ bool cancel_reminder(durable<State, Es...>& actor, std::string_view name) {
 }
 
 /// Whether this actor has a reminder with this name. A one-time reminder exists until its handler
-/// has succeeded.
+/// has succeeded, or its dead letter is deleted.
 template <class State, class... Es>
 bool has_reminder(durable<State, Es...>& actor, std::string_view name) {
   return detail::has_stored_reminder(detail::durable_turns::persister_of(actor), name);

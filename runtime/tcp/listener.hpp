@@ -64,7 +64,7 @@ struct accepted {
   using reply = ref<frame>;
 };
 
-/// A connection's actor that lists this event gets it without `follow_drain`.
+/// Tells of a drain. A connection's actor that lists this event gets it without `follow_drain`.
 using coppice::draining;
 
 /// A TCP listener's address and status: the reply to `get_listener_state`.

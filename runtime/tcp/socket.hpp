@@ -92,6 +92,7 @@ class socket {
   /// The common name of the peer's verified certificate, or else its first DNS name. Empty without
   /// a certificate.
   std::string peer_name() const;
+  /// `close_reason::none` while the socket is open.
   close_reason why_closed() const;
   /// Unique within the actor system. 0 for a default-constructed socket.
   std::uint64_t number() const noexcept;

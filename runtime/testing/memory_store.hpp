@@ -76,7 +76,8 @@ class memory_store {
 
   /// During an outage, requests wait for the store, as on a real node.
   void outage(bool on);
-  /// An outage for one simulated node, also over its restarts.
+  /// An outage for one simulated node, also over its restarts. Unlike a real node, that one keeps
+  /// its keys.
   void outage(const std::string& node, bool on);
   /// An outage of one shard, counted from 0, while the others keep serving.
   void shard_outage(std::size_t shard, bool on);
