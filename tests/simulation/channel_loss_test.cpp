@@ -116,6 +116,31 @@ class ledger : public durable<ledger_state, quote, missed_events> {
   numbers& to_;
 };
 
+struct send_quotes {
+  int count = 0;
+  using reply = done;
+};
+class paced_sender : public actor<send_quotes> {
+ public:
+  paced_sender(ref<quote> to, std::function<void(int sent)> on_room)
+      : to_(std::move(to)), on_room_(std::move(on_room)) {}
+  task<result<done>> on(const send_quotes& job) {
+    for (int i = 1; i <= job.count; ++i) {
+      send(to_, quote{"a", i});
+      if (i % 500 != 0) continue;
+      auto waiting = room(to_, 10s);
+      const auto caught_up = co_await waiting;
+      if (!caught_up) co_return caught_up.error();
+      on_room_(i);
+    }
+    co_return done{};
+  }
+
+ private:
+  const ref<quote> to_;
+  const std::function<void(int)> on_room_;
+};
+
 struct market_refs {
   channel_ref<quote> quotes, others;
   supervisor_ref top;
@@ -158,6 +183,22 @@ struct market : market_records, three_trees<market_refs> {
     });
     run.advance(10ms);
   }
+  /// Node 0 sends 2,000 quotes, and awaits `room` after each 500. Returns the most quotes that the
+  /// member had not handled when such a wait ended.
+  int lag_after_room(const tape& member) {
+    int lag = 0;
+    const auto on_room = [&](int sent) {
+      const auto handled = std::ranges::count_if(member.got, [](int n) { return n != gap; });
+      lag = std::max(lag, sent - static_cast<int>(handled));
+    };
+    ref<send_quotes> sender;
+    run.run_on(0, [&](testing::simulated_node& n) {
+      sender = n.system().spawn<paced_sender>({.id = "sender"}, at[0].quotes, on_room);
+    });
+    REQUIRE(ask(0, sender, send_quotes{2'000}));
+    run.advance(3s);
+    return lag;
+  }
   detail::buffer_budget& budget() {
     return *detail::buffer_budget::of(detail::core_of(run[0].system()));
   }
@@ -185,6 +226,31 @@ TEST_CASE("a channel waits for members that only lack a worker, and not for a su
       CHECK(each.got == (&each == &suspended ? numbers{} : first(1'000)));
       CHECK(each.deepest <= 2 * detail::member_pace::window);
     }
+  }
+}
+
+TEST_CASE("room on a channel holds a sender only to local members that wait for a worker") {
+  market m;
+  const spawn_options small{.id = "small", .capacity = 2};
+  SUBCASE("a member on the sender's node keeps up, and loses nothing") {
+    const tape& member = m.add(0, small);
+    CHECK(m.lag_after_room(member) <= 2);
+    CHECK(member.got == first(2'000));
+  }
+  SUBCASE("a local member with a large mailbox is only a little behind") {
+    CHECK(m.lag_after_room(m.add()) <= 2 * detail::member_pace::window);
+  }
+  SUBCASE("a suspended member does not hold the sender, and loses events") {
+    const tape& member = m.add(0, small);
+    m.send(0, member.owner, nap{2s});
+    CHECK(m.lag_after_room(member) == 2'000);
+    CHECK(m.missed() == 2'000 - 2);
+  }
+  SUBCASE("a member on another node does not hold the sender, and catches up later") {
+    const tape& member = m.add(1, small);
+    m.run.stall(1, 500ms);
+    CHECK(m.lag_after_room(member) == 2'000);
+    CHECK(member.got == first(2'000));
   }
 }
 
@@ -416,7 +482,7 @@ TEST_CASE("a stopped channel tells its members, and the other nodes of what they
 
 TEST_CASE("a channel's own full mailbox leaves a notice behind its events, on all nodes") {
   market m{{}, [](children& top, market_refs& own, std::size_t) {
-    // The real capacity would make this test long.
+             // The real capacity would make this test long.
              const auto feed =
                  top.add<detail::channel_feed<quote>>(child_spec{.id = "small", .capacity = 3});
              detail::declare_channel(*detail_ref::get(feed),
