@@ -28,6 +28,34 @@ def link_headings(reference: str, pages: list[Declaration]) -> str:
     return re.sub(r"^### .*", lambda line: HEADER.sub(link_header, line[0]), reference, flags=re.M)
 
 
+def link_names(reference: str, pages: list[Declaration]) -> str:
+    """Links each name in the lists of docs/reference.md to its description."""
+    everything = pages + [member for page in pages for member in page.members]
+
+    def link_section(section: re.Match[str]) -> str:
+        headers = HEADER.findall(section[0].partition("\n")[0])
+        declared = [found for found in everything if found.header in headers]
+        scope = ""
+
+        def link_name(name: re.Match[str]) -> str:
+            """A name before a parenthesis is the scope of those within it."""
+            nonlocal scope
+            full_name = f"::{scope}{name[1]}"
+            candidates = [found for found in declared if f"::{found.name}".endswith(full_name)]
+            scope = {" (": f"{name[1]}::", ")": "", "": scope}[name[2]]
+            if not candidates:
+                return name[0]  # declared with `using`, which Doxygen omits
+            url = min(candidates, key=lambda found: found.name.count("::")).url
+            return f'<a href="../api/{url}"><code>{name[1]}</code></a>{name[2]}'
+
+        def link_list(names: re.Match[str]) -> str:
+            return re.sub(r"`([\w:]+)`( \(|\)|)", link_name, " ".join(names[0].split())) + "\n"
+
+        return re.sub(r"^Names: (?:.+\n)+", link_list, section[0], flags=re.M)
+
+    return re.sub(r"^### .*\n(?:(?!##).*\n)*", link_section, reference, flags=re.M)
+
+
 def index_page(pages: list[Declaration]) -> str:
     """Lists the types by namespace, and then the headers."""
     headers = headers_of(pages)

@@ -8,7 +8,7 @@ import shutil
 import sys
 from pathlib import Path
 
-from api_pages import INDEX, index_page, link_headings
+from api_pages import INDEX, index_page, link_headings, link_names
 from declarations import read_declarations
 from listings import IMAGES, listing, page_for
 from markdown_text import indent_lists, linked_files, redirect_links, unescape_table_code
@@ -45,7 +45,8 @@ def main(work: Path) -> None:
 
     declarations = read_declarations(work / "xml")
     destination(INDEX).write_text(index_page(declarations))
-    pages["docs/reference.md"] = link_headings(pages["docs/reference.md"], declarations)
+    reference = link_names(pages["docs/reference.md"], declarations)
+    pages["docs/reference.md"] = link_headings(reference, declarations)
     for name in files:
         if name in pages:
             text = indent_lists(unescape_table_code(redirect_links(pages[name], page_for)))

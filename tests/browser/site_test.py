@@ -140,6 +140,12 @@ def navigation_lists_the_notes_of_each_release(page: Browser, site: str) -> None
         page.see(".md-nav[aria-label='Release notes'] a", f"Release {notes.stem}")
 
 
+def reference_links_each_listed_name(page: Browser, site: str) -> None:
+    page.open(f"{site}docs/reference.html")
+    page.click("p a[href*='structcoppice_1_1table.html#']", "erase")
+    page.see(".memitem", "erase", "The row need not exist.")
+
+
 def reference_leads_to_durable_and_back(page: Browser, site: str) -> None:
     page.open(f"{site}docs/reference.html")
     page.see("h3 a", "runtime/durable/durable.hpp")
@@ -179,7 +185,7 @@ def main() -> int:
                              each_call_has_its_row_of_the_reference,
                              earlier_types_lead_to_the_standard_ones,
                              navigation_lists_the_notes_of_each_release,
-                             reference_leads_to_durable_and_back,
+                             reference_links_each_listed_name, reference_leads_to_durable_and_back,
                              search_from_an_api_page_finds_a_qualified_name):
                 scenario(page, site)
                 print(f"PASSED {scenario.__name__}")

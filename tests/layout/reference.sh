@@ -3,9 +3,10 @@
 # reference.sh ROOT: docs/reference.md has a heading for each header in the table "Headers" of
 # docs/compatibility.md, names no header that does not exist, and lists only names that exist.
 #
-# A `###` heading names one or more headers. The names below it are the code spans in `####` headings
-# and in the first column of tables, without their arguments. Each must occur outside comments in one
-# of those headers, or in a file that a line `<!-- also in FILE... -->` below the heading adds.
+# A `###` heading names one or more headers. The names below it are the code spans in `####` headings,
+# in paragraphs that begin with `Names:` and in the first column of tables, without their arguments.
+# Each must occur outside comments in one of those headers, or in a file that a line
+# `<!-- also in FILE... -->` below the heading adds.
 set -u
 export LC_ALL=C
 cd "${1:?usage: reference.sh ROOT}" || exit 2
@@ -33,7 +34,9 @@ identifiers_of() {  # identifiers_of HEADER...
 outline() {
   awk -F '|' '
     /^(###?|<!-- also in) / { print; next }
-    { text = /^#### / ? $0 : /^\|/ ? $2 : "" }
+    /^Names: / { is_list = 1 }
+    /^$/ { is_list = 0 }
+    { text = is_list || /^#### / ? $0 : /^\|/ ? $2 : "" }
     { count = split(text, spans, "`")
       for (i = 2; i < count; i += 2) {
         sub(/[^A-Za-z0-9_:.].*/, "", spans[i])
