@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What OTP's supervisor documents or was seen to do, row by row, as far as no other file shows it
-// of a feature. docs/otp-statements.md names the test of each statement.
+// of a feature. otp_rules.md lists the statements, and semantics_cases.txt their tests.
 #include "stage.hpp"
 
 #include <doctest/doctest.h>
