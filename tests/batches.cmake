@@ -84,7 +84,7 @@ batch(command output failure_views bring_up backup modes pids remote store store
       up whole_nodes load tail identity)
 
 batch(runtime cluster_setup mode_file signal_rules stuck_handlers log_file log_format memory_limit
-      rollout_gate host_rules)
+      rollout_gate host_rules catalog_survey)
 batch(runtime metrics node program service_manager two_files log_writer node_settings strategies
       recorded_keys orphan_reaper)
 
