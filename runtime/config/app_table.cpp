@@ -43,7 +43,9 @@ void add_settings(app_table& to, const item& table, const std::string& table_pat
     }
     const std::string path = table_path + '.' + escaped(name, escape_style::line);
     const auto* const list = std::get_if<std::vector<item>>(&each.value.is);
-    app_setting setting{list != nullptr, wrong.located(each.at, path)};
+    app_setting setting;
+    setting.is_list = list != nullptr;
+    setting.where = wrong.located(each.at, path);
     if (!list) add_scalar(setting, each.value, path, wrong);
     else
       for (const item& element : *list) add_scalar(setting, element, path, wrong);
@@ -110,8 +112,7 @@ std::optional<app_table> parse_app_text(std::string_view text) {
   return read;
 }
 
-app_setting::app_setting(bool as_list, std::string location)
-    : is_list(as_list), where(std::move(location)) {}
+app_setting::app_setting() = default;
 app_setting::app_setting(const app_setting& other) = default;
 app_setting::app_setting(app_setting&& other) noexcept = default;
 app_setting& app_setting::operator=(const app_setting& other) = default;

@@ -76,7 +76,8 @@ namespace detail {
 struct app_setting {
   using scalar = std::variant<bool, std::int64_t, double, std::string>;
 
-  app_setting(bool as_list, std::string location);
+  // Defined in the library, so that programs do not instantiate the variant's members.
+  app_setting();
   app_setting(const app_setting& other);
   app_setting(app_setting&& other) noexcept;
   app_setting& operator=(const app_setting& other);
@@ -84,7 +85,7 @@ struct app_setting {
   ~app_setting();
 
   std::vector<scalar> values;  ///< exactly one, unless it is a list
-  bool is_list;
+  bool is_list = false;
   std::string where;  ///< for messages: "cluster.toml:7:1: app.port"
 
   /// Moving a key to another line changes no setting.
