@@ -15,6 +15,8 @@
 
 #include <coppice/actors/caf/adapter_private.hpp>
 #include <coppice/actors/caf/socket_turns_private.hpp>
+#include <coppice/actors/caf/stall_meter_private.hpp>
+#include <coppice/actors/caf/starvation_episodes_private.hpp>
 #include <coppice/actors/caf/threads_private.hpp>
 #include <coppice/actors/caf/worker_limit_private.hpp>
 #include <coppice/actors/detail/core.hpp>
@@ -39,6 +41,7 @@ struct handler_watch {
   std::uint64_t steps = 0;  ///< that the cell had made
   tick since = 0;           ///< it was first seen
   bool reported = false;
+  stall_meter meter{};
 };
 
 /// Our scheduler behind CAF's interface: it runs our cells and any CAF actor. Each worker has a
@@ -123,6 +126,7 @@ class scheduler final : public scheduler_base, private io_workers {
   /// The handlers that have been running for longer than the stall limit.
   std::vector<stall> stalls();
   std::vector<stalled_handler> stalled_handlers();
+  std::uint64_t count_starvation_episodes() const;
   /// The paths of the cells that run at the moment.
   std::vector<std::string> running();
 
@@ -157,6 +161,8 @@ class scheduler final : public scheduler_base, private io_workers {
   bool is_idle();
   void add_spare(worker& beside, tick now);
   void look_for_stalls();
+  using usage_by_thread = std::unordered_map<int, std::optional<thread_usage>>;
+  usage_by_thread check_handlers(const usage_by_thread& samples);
   enum class runner { worker, guest, own_thread };
   template <class F>
   void each_slice(F look);
@@ -179,6 +185,7 @@ class scheduler final : public scheduler_base, private io_workers {
   std::vector<worker*> left_;  ///< workers that were stuck and have left: to be used again
   tick next_spare_at_ = 0;  ///< of the clock thread: the last one could not be started
   std::optional<tick> saturated_at_;  ///< the clock thread's last sample, if all workers were busy
+  starvation_episodes starvation_;  ///< under `inspection::guard`
   worker_limit limit_;  ///< of the clock thread
   std::chrono::steady_clock::time_point limit_sampled_at_{};
   std::atomic<std::chrono::nanoseconds> short_message_{worker_limit::default_short_message};

@@ -61,25 +61,52 @@ void scheduler::each_slice(F look) {
   inspection::under_way.fetch_sub(1, std::memory_order_seq_cst);
 }
 
-/// To avoid reading the clock for each event, a handler counts as stuck if its thread has made no
-/// step between two checks.
+/// Threads are sampled between two checks. So no lock is held meanwhile, and the second check
+/// confirms that each sample belongs to the same handler.
 void scheduler::look_for_stalls() {
+  usage_by_thread samples = check_handlers({});
+  if (samples.empty()) return;
+  for (auto& [thread, usage] : samples) usage = usage_of_thread(thread);
+  check_handlers(samples);
+}
+
+/// To avoid reading the clock for each event, a handler counts as stuck if its thread has made no
+/// step between two checks. Returns the threads that need a sample.
+scheduler::usage_by_thread scheduler::check_handlers(const usage_by_thread& samples) {
+  usage_by_thread wanted;
   std::vector<stall> late;
   const tick now = home_.clock.read();  // must precede the checks to affect them
   each_slice([&](runner by, const slice_mark& mark, std::uint64_t slice, handler_watch& watched) {
     const slice_sample seen{mark, slice, watched};
+    const bool owns_thread = by == runner::own_thread;
+    stall_meter& meter = watched.meter;
     if (!seen.same) {
       watched = {seen.in, slice, seen.steps, home_.clock.read(), false};
-    } else if (now - watched.since >= options_.stall_limit.count()) {
-      seen.in->note_stall(
-          has_outlived_request(mark, *seen.in, watched.since, now, by == runner::own_thread));
-      if (by != runner::own_thread && !std::exchange(watched.reported, true) && options_.watch)
-        late.push_back(stall_of(mark, *seen.in, now - watched.since, by == runner::worker));
+      meter = {options_.stall_limit, owns_thread};
+      return;
     }
+    const std::chrono::milliseconds running{now - watched.since};
+    if (meter.needs_sample(running)) {
+      if (starvation_.is_under_way(now) && is_library_type(seen.in->type().name))
+        meter.allow_for_lock_waits();
+      if (const auto sample = samples.find(mark.thread); sample != samples.end())
+        meter.on_sample(running, sample->second);
+      else wanted.try_emplace(mark.thread);
+    }
+    if (running < options_.stall_limit) return;
+    // A group should prefer its other replicas even if this one only waits for a core.
+    seen.in->note_stall(meter.is_stalled() &&
+                        has_outlived_request(mark, *seen.in, watched.since, now, owns_thread));
+    if (owns_thread) return;
+    if (meter.is_starved()) starvation_.on_starved_handler(now);
+    if (meter.is_stalled() && !std::exchange(watched.reported, true) && options_.watch)
+      late.push_back(stall_of(mark, *seen.in, running.count(), by == runner::worker));
   });
   for (const stall& each : late) options_.watch->on_stall(each);
+  return wanted;
 }
 
+/// Includes starved handlers, because a node whose workers make no progress is not live either way.
 std::vector<stall> scheduler::stalls() {
   std::vector<stall> found;
   const tick now = home_.clock.read();
@@ -99,7 +126,7 @@ std::vector<stalled_handler> scheduler::stalled_handlers() {
       [&](runner by, const slice_mark& mark, std::uint64_t slice, const handler_watch& watched) {
         const slice_sample seen{mark, slice, watched};
         const bool owns_thread = by == runner::own_thread;
-        if (!seen.same || now - watched.since < options_.stall_limit.count() ||
+        if (!seen.same || !watched.meter.is_stalled() ||
             (owns_thread && is_library_type(seen.in->type().name)))
           return;
         found.push_back({stall_of(mark, *seen.in, now - watched.since, by == runner::worker),
@@ -112,6 +139,16 @@ std::vector<stalled_handler> scheduler::stalled_handlers() {
 std::vector<stalled_handler> stalled_handlers(core& home) {
   auto* const threads = dynamic_cast<scheduler*>(home.scheduler);
   return threads ? threads->stalled_handlers() : std::vector<stalled_handler>{};
+}
+
+std::uint64_t scheduler::count_starvation_episodes() const {
+  const std::lock_guard lock{inspection::guard};
+  return starvation_.count();
+}
+
+std::uint64_t count_starvation_episodes(core& home) {
+  const auto* const threads = dynamic_cast<scheduler*>(home.scheduler);
+  return threads ? threads->count_starvation_episodes() : 0;
 }
 
 std::vector<std::string> scheduler::running() {

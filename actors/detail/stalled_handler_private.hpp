@@ -8,7 +8,8 @@
 
 namespace coppice::detail {
 
-/// A handler of the program that has kept its thread for longer than the stall limit.
+/// A handler of the program that has kept its thread for longer than the stall limit, without
+/// the time in which that thread has waited for a core.
 struct stalled_handler {
   stall what;
   int thread = 0;  ///< its kernel id
@@ -19,5 +20,9 @@ struct stalled_handler {
 
 /// Any thread. Empty under the deterministic executor.
 std::vector<stalled_handler> stalled_handlers(core& home);
+
+/// How many periods have begun in which handlers exceed the stall limit only because their threads
+/// wait for a core. Any thread. 0 under the deterministic executor.
+std::uint64_t count_starvation_episodes(core& home);
 
 }  // namespace coppice::detail

@@ -111,10 +111,13 @@ void crash_monitor::run() {
   constexpr std::chrono::milliseconds usual_interval{100}, interval_during_stalls{10};
   ::pthread_setname_np(::pthread_self(), "coppice-monitor");
   std::size_t known_binaries = core_of(cluster_.home()).shared_binaries;
+  std::uint64_t logged_episodes = 0;
   for (bool goes_on = true; goes_on;) {
     const std::vector<stalled_handler> stalled = stalled_handlers(core_of(cluster_.home()));
     track_overdue(stalled);
     note_stall(stalled);
+    const std::uint64_t episodes = count_starvation_episodes(core_of(cluster_.home()));
+    if (std::exchange(logged_episodes, episodes) != episodes) log_.on_starvation();
     std::unique_lock lock{mutex_};
     goes_on = !woken_.wait_for(lock, stalled.empty() ? usual_interval : interval_during_stalls,
                                [this] { return is_stopping_; });

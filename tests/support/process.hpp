@@ -74,16 +74,18 @@ class process {
     waited_ = true;
     return WIFEXITED(status) ? WEXITSTATUS(status) : -2;
   }
-  /// Stall warnings are omitted, because a busy machine can stall any handler.
+  /// Warnings of stalls and of CPU starvation are omitted, because a busy machine can cause both.
   const std::string& output() const { return output_; }
 
  private:
   void append_output(std::string_view text) {
     constexpr std::string_view stall_warning = " stalls: its handler has been running for ";
+    constexpr std::string_view starvation_warning = " the node is starved of CPU time: ";
     for (const char c : text) {
       output_ += c;
       if (c != '\n') continue;
-      if (output_.find(stall_warning, line_start_) != std::string::npos) output_.erase(line_start_);
+      for (const std::string_view warning : {stall_warning, starvation_warning})
+        if (output_.find(warning, line_start_) != std::string::npos) output_.erase(line_start_);
       line_start_ = output_.size();
     }
   }

@@ -267,6 +267,14 @@ void node_log::on_stall(const stall& s) noexcept {
                s.running.count(), left_out_text(*n));
 }
 
+void node_log::on_starvation() noexcept {
+  log_->warn(
+      "the node is starved of CPU time: handlers take more than {} ms because their threads wait "
+      "for a core; give the node more cores or a higher CPU limit, or move other work off its "
+      "machine",
+      options_.stall_limit.count());
+}
+
 void node_log::on_missing_worker(const std::string& why) noexcept {
   if (const auto n = admit(topic::stall))
     log_->warn("cannot start a spare worker for a blocked one: {}{}", why, left_out_text(*n));

@@ -71,6 +71,8 @@ class node_log final : public observer, public supervision_observer {
 
   /// Serves as `failure_account::listener`.
   void on_failure(const detail::failed_work& failure, bool is_due_for_log) noexcept;
+  /// Call it once for each episode, because it has no rate limit.
+  void on_starvation() noexcept;
   /// Logs a cluster event. Warnings have their own rate limit.
   void remark(cluster_options::weight how, const std::string& text) noexcept;
   /// Logs an HTTP server event. It has its own rate limit, because clients can trigger it at will.
