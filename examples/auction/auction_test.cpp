@@ -60,6 +60,17 @@ class running_service {
     executor_.send(api_, http::request{.method = "GET", .path = path});
   }
 
+  std::chrono::milliseconds time_for_page(const std::string& comparisons) {
+    const http::request request{
+        .method = "GET",
+        .path = "/auctions/a",
+        .query = {{"comparisons", comparisons}},
+    };
+    const auto before = executor_.now();
+    REQUIRE(call(request).status == 200);
+    return executor_.now() - before;
+  }
+
   bool page_has_estimate() {
     const std::string page = get("/auctions/a");
     return page.find(R"("estimate":null)") == std::string::npos;
@@ -98,6 +109,12 @@ TEST_CASE_FIXTURE(running_service,
   CHECK(get("/accounts/ann") == "{\"total\":100}\n");
   CHECK(get("/auctions/a/statistics") == "{\"total\":1}\n");
   CHECK(place_bid("r3", R"({"bidder":"bo","cents":200})") == 409);
+}
+
+TEST_CASE_FIXTURE(running_service, "each comparison takes 50 ms, and a page gets at most eight") {
+  const auto with_one = time_for_page("1");
+  CHECK(time_for_page("4") == with_one + 3 * 50ms);
+  CHECK(time_for_page("1000") == with_one + 7 * 50ms);
 }
 
 TEST_CASE_FIXTURE(running_service,

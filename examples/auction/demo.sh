@@ -48,10 +48,20 @@ echo "1. Three nodes run examples/auction, each with the whole API."
 [ "${COPPICE_SERVERS:-}" = failover ] || echo "   Dashboard: http://127.0.0.1:${ports[8100]}/"
 run web /auctions -d '{"id":"vase","title":"A vase","ends":"2999-01-01T00:00:00Z"}'
 
-say "2. From now on, 100 bids a second arrive. Bid n offers n cents, and is retried after a failure."
+# All nodes share this machine's cores, so further nodes cannot cure a lack of CPU time. A machine
+# that needs N tenths of a second for 300 reads therefore gets an Nth of the requests. Each page then
+# asks for N comparisons, so the appraisers have the same load on every machine.
+mapfile -t urls < <(on_three_nodes /auctions/vase/statistics)
+run coppice load "${urls[@]}" --rate 30000 --for 10ms --connections 12 --timeout "${limit}s"
+slowdown=$(awk '/^ended after/ {n = int($3 * 10) + 1; print (n < 8 ? n : 8)}' step.txt)
+bid_rate=$((100 / slowdown))
+page_rate=$((320 / slowdown))
+[ "$slowdown" = 1 ] || echo "   This machine is slow or busy, so the demo sends 1/$slowdown of its usual requests."
+
+say "2. From now on, $bid_rate bids a second arrive. Bid n offers n cents, and is retried after a failure."
 mapfile -t urls < <(on_three_nodes /auctions/vase/bids)
 coppice load "${urls[@]}" --post '{"bidder":"b{n}","cents":{n}}' --header 'Idempotency-Key: {n}' \
-  --rate 100 --for 1h --retry --timeout 5m --accepted accepted.txt >bids.txt 2>&1 &
+  --rate "$bid_rate" --for 1h --retry --timeout 5m --accepted accepted.txt >bids.txt 2>&1 &
 bidders=$!
 until_so grep -q '^2s' bids.txt || fail "the load has not started: $(<bids.txt)"
 grep '^2s' bids.txt | show
@@ -97,9 +107,9 @@ is_reported() { coppice crashes >step.txt && grep -q 'auction::on' step.txt && w
 until_so is_reported || fail "there is no crash report with a stack trace: $(<step.txt)"
 grep -m 2 -e '^crash report' -e 'auction::on' step.txt | show
 
-say "6. Visitors ask for 320 pages a second. Each has an estimate, but three nodes can make only 240."
-mapfile -t urls < <(on_three_nodes /auctions/vase)
-coppice load "${urls[@]}" --rate 320 --for 1h --retry --timeout 60s >pages.txt 2>&1 &
+say "6. Visitors ask for $page_rate pages a second. Each has an estimate, but three nodes can make only $((240 / slowdown))."
+mapfile -t urls < <(on_three_nodes "/auctions/vase?comparisons=$slowdown")
+coppice load "${urls[@]}" --rate "$page_rate" --for 1h --retry --timeout 60s >pages.txt 2>&1 &
 visitors=$!
 is_basic() { test "$(coppice mode basic | awk '$2 == "basic" && $3 == "on"' | wc -l)" "$@"; }
 pool_sizes() { coppice groups | awk '$1 == "/auction/appraisers" {printf " %s", $3}'; }

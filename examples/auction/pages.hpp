@@ -7,6 +7,7 @@
 #include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -26,6 +27,7 @@ struct page {
 /// This event needs no `name`, because it never leaves its node.
 struct get_page {
   std::string id;
+  std::uint32_t comparisons = 1;  ///< from the query; more make the estimate slower
   using reply = page;
 };
 
@@ -52,8 +54,12 @@ class pages : public coppice::reentrant_actor<get_page> {
       co_return shown;
     }
 
+    // The limit keeps one visitor from occupying an appraiser for long.
+    const std::uint32_t comparisons = std::clamp(wanted.comparisons, 1U, 8U);
+    const appraise item{.cents = found->cents, .comparisons = comparisons};
+
     // A page is useful without its estimate, so a failed appraisal is no error.
-    auto appraising = ask(appraisers_, appraise{.cents = found->cents}, 500ms);
+    auto appraising = ask(appraisers_, item, comparisons * 500ms);
     const auto estimate = co_await appraising;
     if (estimate) {
       shown.estimate = estimate->total;

@@ -41,7 +41,7 @@ inline coppice::ref<coppice::http::request> build(coppice::children& top) {
   const auto appraisers =
       top.replicas<appraiser>({.id = "appraisers", .max_in_flight = 1, .max_replicas = 4});
   const auto basic_mode =
-      top.mode({.id = "basic", .when = {appraisers}, .after = 1s, .recover_after = 5s});
+      top.mode({.id = "basic", .when = {appraisers}, .after = 2s, .recover_after = 4s});
   const auto auction_pages = top.add<pages>("pages", auction_group, appraisers, basic_mode);
 
   coppice::http::routes api{{.body_bytes = 4'096}};
