@@ -190,6 +190,8 @@ void crash_monitor::log_report(const death_report& r) {
 /// The steps are ordered by importance, because each may block on a lock of the crashed thread.
 void crash_monitor::announce(death_report report) {
   constexpr int longest_wait_ms = 100;
+  constexpr std::chrono::seconds longest_halt{3};
+  log_.ignore_stalls_for(longest_halt);
   registry_.add(std::move(report), false);
   cluster_.share_crashes();
   (void)publish();

@@ -379,3 +379,16 @@ http = ")" + address + "\"\n");
   CHECK(done == 1);
   CHECK(refused > 0);
 }
+
+TEST_CASE("the handlers that a crashing process has halted do not count as stalled") {
+  const tools::scratch scratch;
+  node_options options;
+  options.log.file = scratch.path / "log";
+  node_log log{options};
+  log.ignore_stalls_for(1h);
+  log.on_stall({"/shop/till", "order", 200ms});
+  CHECK(log.metrics().stalls == 0);
+  log.ignore_stalls_for(0ms);
+  log.on_stall({"/shop/till", "order", 200ms});
+  CHECK(log.metrics().stalls == 1);
+}

@@ -261,6 +261,7 @@ void node_log::on_dead_letter(const dead_letter& d) noexcept {
 }
 
 void node_log::on_stall(const stall& s) noexcept {
+  if (std::chrono::steady_clock::now() < ignores_stalls_until_.load()) return;
   count(&node_metrics::stalls);
   if (const auto n = admit(topic::stall))
     log_->warn("path={} event={} stalls: its handler has been running for {} ms{}", s.path, s.event,

@@ -12,6 +12,8 @@
 #include <coppice/runtime/node/log/log_writer_private.hpp>
 #include <coppice/runtime/node/node.hpp>
 
+#include <atomic>
+#include <chrono>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -73,6 +75,10 @@ class node_log final : public observer, public supervision_observer {
   void on_failure(const detail::failed_work& failure, bool is_due_for_log) noexcept;
   /// Call it once for each episode, because it has no rate limit.
   void on_starvation() noexcept;
+  /// A crashing process halts its handlers on purpose, while it reports the crash.
+  void ignore_stalls_for(std::chrono::milliseconds time) noexcept {
+    ignores_stalls_until_ = std::chrono::steady_clock::now() + time;
+  }
   /// Logs a cluster event. Warnings have their own rate limit.
   void remark(cluster_options::weight how, const std::string& text) noexcept;
   /// Logs an HTTP server event. It has its own rate limit, because clients can trigger it at will.
@@ -129,6 +135,7 @@ class node_log final : public observer, public supervision_observer {
 
   const node_options& options_;
   mutable node_metrics counts_{};  ///< changed and read by `std::atomic_ref`
+  std::atomic<std::chrono::steady_clock::time_point> ignores_stalls_until_{};
   detail::log_writer writer_;
   std::shared_ptr<spdlog::logger> log_, audit_log_;
   std::mutex mutex_;
