@@ -56,7 +56,7 @@ run coppice load "${urls[@]}" --rate 30000 --for 10ms --connections 12 --timeout
 slowdown=$(awk '/^ended after/ {n = int($3 * 10) + 1; print (n < 8 ? n : 8)}' step.txt)
 bid_rate=$((100 / slowdown))
 page_rate=$((320 / slowdown))
-[ "$slowdown" = 1 ] || echo "   This machine is slow or busy, so the demo sends 1/$slowdown of its usual requests."
+[ "$slowdown" = 1 ] || echo "   The machine or its store is slow, so the demo sends 1/$slowdown of its usual requests."
 
 say "2. From now on, $bid_rate bids a second arrive. Bid n offers n cents, and is retried after a failure."
 mapfile -t urls < <(on_three_nodes /auctions/vase/bids)
