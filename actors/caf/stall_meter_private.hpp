@@ -12,8 +12,8 @@ struct thread_usage {
   std::chrono::nanoseconds before{}, after{};
   bool is_runnable = false;  ///< it runs, waits for a core or is throttled; otherwise it is blocked
   std::chrono::nanoseconds cpu{};
-  std::chrono::nanoseconds
-      run_delay{};  ///< its waits for a core, each added only once it has ended
+  /// Its waits for a core, each added only once it has ended.
+  std::chrono::nanoseconds run_delay{};
 };
 
 /// `thread`: a kernel id in this process. Empty if the kernel does not record run delays.
