@@ -99,7 +99,7 @@ class Chart(unittest.TestCase):
             self.assertEqual(each["whenUnsatisfiable"], "ScheduleAnyway")
             self.assertEqual(each["labelSelector"]["matchLabels"], pod["metadata"]["labels"])
 
-    def test_machines_without_a_zone_get_an_anti_affinity_unless_one_is_given(self) -> None:
+    def test_machines_without_a_zone_get_an_anti_affinity_beside_the_given_one(self) -> None:
         pod = pod_template(render(affinity={"nodeAffinity": {"a": ["b"]}}))
         affinity = pod["spec"]["affinity"]
         self.assertEqual(affinity["nodeAffinity"], {"a": ["b"]})
@@ -107,8 +107,12 @@ class Chart(unittest.TestCase):
         self.assertEqual(rule["podAffinityTerm"], {
             "topologyKey": "kubernetes.io/hostname",
             "labelSelector": {"matchLabels": pod["metadata"]["labels"]}})
-        own: dict[str, object] = {"podAntiAffinity": {}}
-        self.assertEqual(pod_template(render(affinity=own))["spec"]["affinity"], own)
+        preferred = "preferredDuringSchedulingIgnoredDuringExecution"
+        required = {"requiredDuringSchedulingIgnoredDuringExecution": [{"topologyKey": "rack"}]}
+        for own in ([], [{"weight": 1}]):
+            given = {"podAntiAffinity": {**required, **({preferred: own} if own else {})}}
+            self.assertEqual(pod_template(render(affinity=given))["spec"]["affinity"],
+                             {"podAntiAffinity": {**required, preferred: [*own, rule]}})
 
     def test_one_pod_requires_no_peer(self) -> None:
         self.assertEqual(checked_cluster_file(render(replicas=1))["node"][0]["count"]["min"], 1)

@@ -33,20 +33,27 @@ spec:
       {{- include "coppice.pod" (list . "-store") | nindent 6 }}
       terminationGracePeriodSeconds: 40  # preStop, and then the node's stop deadline of 25 s
       affinity:
-        {{- range $kind, $rules := .Values.affinity }}
+        {{- $affinity := default dict .Values.affinity }}
+        {{- $apart := default dict $affinity.podAntiAffinity }}
+        {{- $preferred := "preferredDuringSchedulingIgnoredDuringExecution" }}
+        {{- range $kind, $rules := omit $affinity "podAntiAffinity" }}
         {{ quote $kind }}: {{ toJson $rules }}
         {{- end }}
-        {{- if not (hasKey (default dict .Values.affinity) "podAntiAffinity") }}
-        # The scheduler applies neither constraint below to machines without a zone label.
         podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
+          {{- range $kind, $rules := omit $apart $preferred }}
+          {{ quote $kind }}: {{ toJson $rules }}
+          {{- end }}
+          {{ $preferred }}:
+            {{- range default list (get $apart $preferred) }}
+            - {{ toJson . }}
+            {{- end }}
+            # The scheduler applies neither constraint below to machines without a zone label.
             - weight: 100
               podAffinityTerm:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels:
                     {{- include "coppice.nodeLabels" . | nindent 20 }}
-        {{- end }}
       topologySpreadConstraints:
         {{- range list "kubernetes.io/hostname" "topology.kubernetes.io/zone" }}
         - maxSkew: 1
