@@ -33,8 +33,8 @@ struct listed_events {
 /// in their order of arrival, before newer ones. Their deadlines keep running.
 ///
 /// Postponed messages have the limits of a mailbox, separately from the other messages, and `room`
-/// waits for them. When the incarnation ends, they return to the head of the mailbox. Only the
-/// actor itself may call this. An isolated actor cannot, and gets a `bad_result` with `invalid`.
+/// waits while they exceed those. When the incarnation ends, they return to the mailbox's head.
+/// Only the actor itself may call this. An isolated actor gets a `bad_result` with `invalid`.
 template <class... Es, std::derived_from<actor_base> Actor>
 void postpone(Actor& here, bool on) {
   static_assert(

@@ -20,7 +20,7 @@ void discard_postponed(const cell& here, node* x) noexcept {
   if (x->type->kind == node_kind::credit)
     return answer_failed(
         static_cast<request*>(x), errc::timeout,
-        make_cause("no room within the deadline: the actor postpones earlier messages",
+        make_cause("no room within the deadline: the actor postpones too many messages",
                    here.path()));
   if (x->type->kind != node_kind::request) return destroy(x);
   answer_failed(static_cast<request*>(x), errc::expired,
@@ -63,6 +63,7 @@ bool cell::step_postponing() {
   const auto may_run = [this](const event_type& event) {
     return !turns_ || (type_->is_interleaved(&event) && open_turns() < max_turns);
   };
+  if (all.counted() <= capacity_ && all.kib() <= weight_limit_) all.is_overfull = false;
   if (node* const released = all.take_released(may_run)) {
     if (!turns_) extras_->is_wait_timed = false;
     extras_->postponed_reserve->settle(all.counted(), capacity_);
@@ -100,25 +101,30 @@ void cell::add_postponed(node* x) {
     return schedule_postponed_sweep(all.first_deadline());
   }
   const std::uint32_t weight = weight_of(*x);
-  const auto is_heavy = [&] {
-    return weight > 0 && all.kib() > 0 && all.kib() + weight > weight_limit_;
+  const auto is_heavy = [&](std::uint64_t kib) {
+    return weight > 0 && kib > 0 && kib + weight > weight_limit_;
   };
   const auto is_full = [&] {
     // An actor's timers have their own limit.
     if (!x->type->counted())
       return x->type->kind == node_kind::notice && all.uncounted() >= 2 * max_relations;
-    return all.counted() >= capacity_ || is_heavy();
+    return all.counted() >= capacity_ || is_heavy(all.kib());
   };
   const bool has_expired = all.first_deadline() != 0 && all.first_deadline() <= now();
   // A sweep reads all messages, so a burst in the reserve must not cause one for each deadline.
   if (has_expired && is_full() && !extras_->postponed_reserve->is_in_use()) sweep_postponed();
   const bool is_memory_low =
       weight > 0 && all.kib() >= backlog_kib_under_pressure && is_refused_for_memory(home(), *x);
-  const auto fits = [&] {
-    return !is_full() || (has_elastic_mailbox() && !is_heavy() &&
-                          extras_->postponed_reserve->admits(*home().reserve, *x));
+  const auto fits_beyond_limits = [&] {
+    return x->type->kind == node_kind::event &&
+           ((has_elastic_mailbox() && !is_heavy(all.kib()) &&
+             extras_->postponed_reserve->admits(*home().reserve, *x)) ||
+            (all.counted_since_credit() < capacity_ && !is_heavy(all.kib_since_credit())));
   };
-  if (!is_paced(*x) && (is_memory_low || !fits())) return refuse_postponed(*this, x, is_memory_low);
+  if (!is_paced(*x) && (is_memory_low || is_full())) {
+    if (is_memory_low || !fits_beyond_limits()) return refuse_postponed(*this, x, is_memory_low);
+    all.is_overfull = true;
+  }
   if (x->type->on_postponed) x->type->on_postponed(x, true);
   all.add(x, *event_in(*x));
   schedule_postponed_sweep(all.first_deadline());
@@ -168,6 +174,7 @@ void cell::schedule_postponed_sweep(tick due) {
 void cell::return_postponed() noexcept {
   postponed_messages& all = *extras_->postponed;
   all.release_all();
+  all.is_overfull = false;
   node_queue returned;
   while (node* const x = all.take_released([](const event_type&) { return true; })) {
     if ((!x->type->counted() && x->type->kind != node_kind::credit) || is_expired(*x, now())) {

@@ -22,6 +22,9 @@ inline bool is_expired(const node& x, tick now) noexcept {
 /// The messages that one actor has postponed, in one list for each type, so that a switch reads no
 /// message, and the credits that wait for them. Pure: time is passed in. The owner must take all
 /// messages out again.
+///
+/// A credit waits only while the lists are overfull, because its sender may be about to send the
+/// releasing message. In return, the batch that follows a credit has the whole limits to itself.
 class postponed_messages {
  public:
   /// Any thread. It includes cancelled timers until the next `remove_if`.
@@ -31,6 +34,9 @@ class postponed_messages {
   /// Timers and notices.
   std::size_t uncounted() const noexcept { return uncounted_; }
   std::uint64_t kib() const noexcept { return kib_; }
+  /// The same figures without what was postponed when the last credit passed.
+  std::size_t counted_since_credit() const noexcept { return counted() - counted_at_credit_; }
+  std::uint64_t kib_since_credit() const noexcept { return kib_ - kib_at_credit_; }
   /// No later than the first deadline of a request. Zero: there is none.
   tick first_deadline() const noexcept { return first_deadline_; }
   /// Whether a type is postponed, or a released message waits.
@@ -58,19 +64,20 @@ class postponed_messages {
     count(x->type->counted(), weight_of(*x), 1);
     note_deadline(*x);
   }
-  /// A credit is released once the earlier one-way messages are gone, and its sender's requests.
-  /// The requests of other callers may be waiting for what that sender will send next.
   void add_credit(node* x) {
-    credits_.push_back({x, next_number_++});
+    credits_.push_back({x, 0});
     note_deadline(*x);
   }
 
-  /// Takes the oldest released message of a type for which `may_run(type)`. Null: there is none.
+  /// Takes the oldest released message of a type for which `may_run(type)`. The credits follow the
+  /// released messages. Null: there is none.
   template <class Filter>
   node* take_released(Filter may_run) noexcept {
-    if (!credits_.empty() && !must_wait(credits_.front())) {
+    if (!credits_.empty() && !is_overfull && !released_type()) {
       node* const credit = credits_.front().message;
       credits_.pop_front();
+      counted_at_credit_ = counted();
+      kib_at_credit_ = kib_;
       return credit;
     }
     std::list<entry>* oldest = nullptr;
@@ -112,6 +119,7 @@ class postponed_messages {
   }
 
   tick sweep_at = 0;  ///< when the owner looks for expired requests; zero: it does not
+  bool is_overfull = false;  ///< the owner has added a one-way message beyond its limits
 
  private:
   struct entry {
@@ -129,23 +137,12 @@ class postponed_messages {
     while (index < types_.size() && !is_same_event(event, *types_[index].event)) ++index;
     return index;
   }
-  bool must_wait(const entry& credit) const noexcept {
-    const cell* const sender = static_cast<const request*>(credit.message)->asker();
-    const auto is_awaited = [sender](const node& x) {
-      return x.type->kind == node_kind::event || (x.type->kind == node_kind::request && sender &&
-                                                  static_cast<const request&>(x).asker() == sender);
-    };
-    return counted() > 0 && std::ranges::any_of(types_, [&](const of_type& t) {
-             const auto first = std::ranges::find_if(t.all, [&](const entry& e) {
-               return e.number > credit.number || is_awaited(*e.message);
-             });
-             return first != t.all.end() && first->number < credit.number;
-           });
-  }
   void count(bool is_counted, std::uint32_t weight, int change) noexcept {
     size_.store(size() + static_cast<std::uint32_t>(change), std::memory_order_relaxed);
     if (!is_counted) uncounted_ += static_cast<std::size_t>(change);
     kib_ += static_cast<std::uint64_t>(change) * weight;
+    counted_at_credit_ = std::min(counted_at_credit_, counted());
+    kib_at_credit_ = std::min(kib_at_credit_, kib_);
   }
   void note_deadline(const node& x) noexcept {
     if (x.type->kind != node_kind::request && x.type->kind != node_kind::credit) return;
@@ -156,8 +153,8 @@ class postponed_messages {
   std::vector<of_type> types_;
   std::list<entry> credits_;
   std::atomic<std::uint32_t> size_{0};
-  std::size_t uncounted_ = 0;
-  std::uint64_t kib_ = 0, next_number_ = 0;
+  std::size_t uncounted_ = 0, counted_at_credit_ = 0;
+  std::uint64_t kib_ = 0, kib_at_credit_ = 0, next_number_ = 0;
   tick first_deadline_ = 0;
 };
 

@@ -8,6 +8,7 @@
 
 #include <chrono>
 #include <stdexcept>
+#include <string>
 
 using namespace coppice;
 using namespace std::chrono_literals;
@@ -16,7 +17,9 @@ using millis = std::chrono::milliseconds;
 namespace {
 
 struct done {};
-struct sample {};
+struct sample {
+  std::string text{};
+};
 struct slow_job {
   millis takes;
 };
@@ -25,6 +28,8 @@ struct hold_samples {
 };
 struct await_room {
   millis deadline = 5s;
+  int samples = 1;  ///< sent before the wait
+  std::size_t bytes = 0;  ///< of each
   using reply = done;
 };
 struct take_job {
@@ -60,7 +65,7 @@ class producer : public actor<await_room> {
  public:
   explicit producer(ref<sample> to) : to_(std::move(to)) {}
   task<result<done>> on(const await_room& x) {
-    send(to_, sample{});
+    for (int i = 0; i < x.samples; ++i) send(to_, sample{std::string(x.bytes, 'x')});
     auto waiting = room(to_, x.deadline);
     const auto caught_up = co_await waiting;
     if (!caught_up) co_return caught_up.error();
@@ -73,26 +78,72 @@ class producer : public actor<await_room> {
 
 template <template <class...> class Base>
 struct pair_of {
+  explicit pair_of(const spawn_options& options = {.id = "recorder"})
+      : to(run.system().spawn<recorder<Base>>(options, &samples)) {}
+
   int samples = 0;
   testing::executor run;
-  typename recorder<Base>::address to =
-      run.system().spawn<recorder<Base>>({.id = "recorder"}, &samples);
+  typename recorder<Base>::address to;
   ref<await_room> from = run.system().spawn<producer>({.id = "producer"}, to);
 };
 
 }  // namespace
 
-TEST_CASE_TEMPLATE("room waits for earlier postponed messages", Pair, pair_of<actor>,
-                   pair_of<reentrant_actor>) {
-  Pair p;
+TEST_CASE_TEMPLATE("room waits for postponed messages only beyond their limits, and none is lost",
+                   Pair, pair_of<actor>, pair_of<reentrant_actor>) {
+  spawn_options options{.id = "recorder"};
+  await_room batch{.samples = 5'000};  // two of them fit
+  SUBCASE("the default capacity") {}
+  SUBCASE("a capacity without the reserve") {
+    options.capacity = 100;
+    batch.samples = 50;
+  }
+  SUBCASE("mailbox_bytes") {
+    options.mailbox_bytes = 1 << 20;
+    batch = {.samples = 4, .bytes = 120'000};
+  }
+  Pair p{options};
+  for (int round = 1; round <= 2; ++round) {
+    p.run.send(p.to, hold_samples{});
+    CHECK(p.run.ask(p.from, batch));
+    CHECK(p.run.ask(p.from, batch));
+    auto asked = p.run.begin_ask(p.from, batch);
+    p.run.advance(1s);
+    CHECK_FALSE(asked.ready());
+    p.run.send(p.to, hold_samples{false});
+    p.run.run_until_idle();
+    CHECK(p.samples == round * 3 * batch.samples);
+    CHECK(asked.take());
+  }
+}
+
+TEST_CASE("a sender can await room before it sends the message that releases its batch") {
+  pair_of<actor> p;
   p.run.send(p.to, hold_samples{});
-  auto asked = p.run.begin_ask(p.from, await_room{});
-  p.run.advance(1s);
-  CHECK_FALSE(asked.ready());
+  CHECK(p.run.ask(p.from, await_room{.samples = 100}));
   p.run.send(p.to, hold_samples{false});
   p.run.run_until_idle();
-  CHECK(p.samples == 1);
-  CHECK(asked.take());
+  CHECK(p.samples == 100);
+}
+
+TEST_CASE("room does not wait for another sender's postponed message") {
+  pair_of<actor> p;
+  p.run.send(p.to, hold_samples{});
+  p.run.send(p.to, sample{});
+  CHECK(p.run.ask(p.from, await_room{.samples = 0}));
+}
+
+TEST_CASE("after a wait for room, postponed messages exceed their capacity by at most one more") {
+  pair_of<actor> p{{.id = "recorder", .capacity = 10}};
+  p.run.send(p.to, hold_samples{});
+  REQUIRE(p.run.ask(p.from, await_room{.samples = 4}));
+  for (int i = 0; i < 30; ++i) {
+    p.run.send(p.to, sample{});
+    p.run.run_until_idle();
+  }
+  p.run.send(p.to, hold_samples{false});
+  p.run.run_until_idle();
+  CHECK(p.samples == 14);
 }
 
 TEST_CASE("room does not wait for the postponed requests of other callers") {
@@ -103,9 +154,10 @@ TEST_CASE("room does not wait for the postponed requests of other callers") {
 }
 
 TEST_CASE("a wait for room behind postponed messages ends at its deadline, or with the address") {
-  pair_of<actor> p;
+  pair_of<actor> p{{.id = "recorder", .capacity = 10}};
   p.run.send(p.to, hold_samples{});
-  CHECK(p.run.ask(p.from, await_room{100ms}).error().code() == errc::timeout);
+  REQUIRE(p.run.ask(p.from, await_room{.samples = 8}));
+  CHECK(p.run.ask(p.from, await_room{100ms, 8}).error().code() == errc::timeout);
   auto asked = p.run.begin_ask(p.from, await_room{});
   p.run.advance(1s);
   p.run.system().stop(p.to);
