@@ -47,7 +47,8 @@ bool has_recent_state(const cell& group, const cell& actor, tick asked_at) {
          group.now() - asked_at < recent_ms;
 }
 
-/// How long after its last message an actor is kept for its postponed one-way messages.
+/// How long after its last message an actor is kept for its postponed one-way messages although its
+/// group is full or memory is short.
 constexpr tick max_postponing_ms = 3'600'000;
 
 }  // namespace
@@ -287,11 +288,11 @@ bool keyed_group::keeps_postponed(const entry& e) const {
 /// Whether an actor is in use although it is idle: passivation would end its children, or drop its
 /// postponed messages.
 bool keyed_group::has_dependents(const entry& e) const {
-  return e.actor->owned_count() > 0 || keeps_postponed(e);
+  return e.actor->owned_count() > 0 || workload_of(*e.actor).has_postponed();
 }
 
 bool keyed_group::has_background_work(const entry& e) const {
-  return e.actor->has_timers() || has_dependents(e);
+  return e.actor->has_timers() || e.actor->owned_count() > 0 || keeps_postponed(e);
 }
 
 /// Whether the actor has exited or was stopped, other than by passivation.
@@ -308,6 +309,7 @@ void keyed_group::forget(entry& e) {
 /// Returns false if the least recently used actors are all busy.
 bool keyed_group::passivate_oldest(bool spares_timers) {
   int looked_at = 0;
+  entry* last_resort = nullptr;  // it would lose postponed messages
   // Actors that wait for their shard do not count, or a run of them would hide the idle ones.
   std::size_t may_skip = all_.size();
   for (auto at = by_age_.begin(); at != by_age_.end() && looked_at < most_looked_at; ++looked_at) {
@@ -324,10 +326,15 @@ bool keyed_group::passivate_oldest(bool spares_timers) {
       --looked_at;
     }
     if (!may_evict(e) || (spares_timers && has_background_work(e))) continue;
+    if (!spares_timers && workload_of(*e.actor).has_postponed()) {
+      if (!last_resort) last_resort = &e;
+      continue;
+    }
     leave(e);
     return true;
   }
-  return false;
+  if (last_resort) leave(*last_resort);
+  return last_resort != nullptr;
 }
 
 /// Under critical pressure, a new actor has to replace an idle one. A small group may still grow,
@@ -349,7 +356,7 @@ bool keyed_group::has_memory_for(const std::string& key, const node& x) {
 }
 
 /// Passivates up to a quarter of the actors, the least recently used first. Actors with recent
-/// state stay. So do those with timers, children or postponed messages.
+/// state stay. So do those with timers, children or recently postponed messages.
 void keyed_group::reclaim_memory() {
   constexpr std::size_t max_passivations = 20'000;  // the group routes nothing meanwhile
   is_reclaim_posted_ = false;

@@ -384,7 +384,7 @@ TEST_CASE("a full group evicts no parent whose child has work, unless that never
   CHECK(n.run.ask(all, locate{"b"}));
 }
 
-TEST_CASE("postponed one-way messages keep an unused actor for an hour, and are then counted") {
+TEST_CASE("after an hour, a full group evicts an actor with postponed messages, and counts them") {
   int finished = 0;
   ref<chore, locate, lock_door> all;
   one_node n{[&](children& top) {
@@ -394,12 +394,29 @@ TEST_CASE("postponed one-way messages keep an unused actor for an hour, and are 
   n.run.send(all, chore{});
   n.run.advance(59min);
   CHECK(n.run.ask(all, locate{"b"}).error().code() == errc::limit);
-  SUBCASE("it is evicted") { n.run.advance(2min); }
-  SUBCASE("it is passivated") {
-    n.run.advance(2h);
-    CHECK(detail::core_of(n.run.system()).totals.actors() == 0);
-  }
+  n.run.advance(2min);
   CHECK(n.run.ask(all, locate{"b"}));
   const dead_letter_counts lost = n.run.system().dead_letters();
   CHECK(std::accumulate(lost.begin(), lost.end(), std::uint64_t{0}) == 1);
+}
+
+TEST_CASE("postponed one-way messages keep an unused actor unless a new key needs its place") {
+  int finished = 0;
+  ref<chore, locate, lock_door> all;
+  one_node n{[&](children& top) {
+    all = top.keyed<door>({.id = "all", .capacity = 2}, setup{&finished});
+  }};
+  n.run.send(all, lock_door{});
+  n.run.send(all, chore{});
+  n.run.advance(2h);
+  SUBCASE("the group has room") {}
+  SUBCASE("the group can evict another actor") {
+    for (const char* key : {"b", "c", "d"}) {
+      CHECK(n.run.ask(all, locate{key}));
+      n.run.advance(1s);
+    }
+  }
+  CHECK(n.run.ask(all, lock_door{.is_locked = false}));
+  n.run.advance(1s);
+  CHECK(finished == 1);
 }
