@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/label_private.hpp>
@@ -114,6 +115,16 @@ void supervision_scope::forget_missing(const cell* supervisor) {
 }  // namespace detail
 
 // ---- the supervisor ---------------------------------------------------------------------------
+
+namespace {
+
+/// Replicas that start or stop together may be waiting in line for one server. Their deadlines
+/// therefore begin again whenever one of them finishes without being killed.
+struct replica_progress final : detail::attachment {
+  milliseconds last_finished{0};
+};
+
+}  // namespace
 
 // The place is left where it is: others look at a tree's there, see `supervised_tree`.
 supervisor::supervisor(const detail::supervisor_place& where, builder build)
@@ -259,6 +270,10 @@ void supervisor::child_report(detail::control_node& r) {
   if (!mind_) return;
   const bool own = r.report == detail::report_kind::go_on;
   if (!own && book_->at(r.index) != r.from.get()) return;
+  if (overlaps_ && mind_->busy() && !own && r.report != detail::report_kind::constructed &&
+      (mind_->awaits(r.index, r.incarnation, deadline_kind::start) ||
+       mind_->awaits(r.index, r.incarnation, deadline_kind::shutdown)))
+    detail::attachment::of<replica_progress>(*cell_).last_finished = now();
   detail::pass_report(*mind_, r.report, r.index, r.from.get(), r.incarnation, std::move(r.reason),
                       now(), actions_);
   apply();
@@ -377,8 +392,17 @@ void supervisor::watch_deadlines() {
 }
 
 void supervisor::deadlines_passed() {
-  while (const auto due = deadlines_.take_due(now(), *mind_, book_->cells))
-    mind_->deadline(due->child, due->incarnation, due->which, now(), actions_);
+  while (const auto due = deadlines_.take_due(now(), *mind_, book_->cells)) {
+    const bool is_start = due->which == deadline_kind::start;
+    milliseconds at = due->at;
+    if (overlaps_ && mind_->busy() && (is_start || due->which == deadline_kind::shutdown)) {
+      const child_spec& spec = mind_->spec(due->child);
+      at = detail::attachment::of<replica_progress>(*cell_).last_finished +
+           (is_start ? spec.start_deadline : spec.shutdown.deadline());
+    }
+    if (at <= now()) mind_->deadline(due->child, due->incarnation, due->which, now(), actions_);
+    else deadlines_.add({at, due->child, due->incarnation, due->which}, *mind_, book_->cells);
+  }
   apply();
 }
 

@@ -134,6 +134,36 @@ struct slow_pool : world {
   ref<note> all;
 };
 
+struct login {
+  using reply = done;
+};
+
+class login_server : public actor<login> {
+ public:
+  task<done> on(const login&) {
+    auto working = pause(1s);
+    co_await working;
+    co_return done{};
+  }
+};
+
+/// Waits for the server in `started()` and in `stopping`.
+class login_client : public actor<note> {
+ public:
+  login_client(ref<login> server, int* replies) : server_(std::move(server)), replies_(*replies) {}
+  task<> started() {
+    auto asked = ask(server_, login{}, 1min);
+    const auto reply = co_await asked;
+    replies_ += reply ? 1 : 0;
+  }
+  task<> stopping(const exit_reason&) { return started(); }
+  void on(const note&) {}
+
+ private:
+  const ref<login> server_;
+  int& replies_;
+};
+
 /// Blocks in `started()` and in `stopping`.
 class blocking_replica : public actor<note> {
  public:
@@ -340,11 +370,11 @@ TEST_CASE("replicas that fail to start delay no other, and are tried again") {
   for (const auto seed : seeds) {
     slow_pool w{seed, {"1", "2 hangs", "3 is refused"}};
     CHECK(w.paper.log.take() == "1, 2, 3, 4");
-    w.run.advance(4900ms);
+    w.run.advance(6900ms);
     CHECK(w.told.brief.take() == "start_error 1#1 start_failed, start_error 3#1 start_failed");
     CHECK_FALSE(w.tree->up());
     w.paper.broken.clear();
-    w.run.advance(200ms);  // the start deadline of replica 2 passes
+    w.run.advance(200ms);  // 5 s have passed since replica 4 started
     CHECK(w.tree->up());
     w.run.advance(3s);
     CHECK(w.states() == "1 running#2, 2 running#2, 3 running#2, 4 running#1");
@@ -356,10 +386,39 @@ TEST_CASE("a replica that misses its shutdown time is killed, and the others fin
   w.run.advance(3s);
   w.paper.log.take();
   w.stop();
-  w.run.advance(5100ms);
+  w.run.advance(7100ms);
   CHECK(w.tree->ended());
   CHECK(w.paper.log.take() == "flushed, flushed");
   CHECK(w.told.brief.lines().size() == 2);
+}
+
+TEST_CASE("replicas that all hang are killed after one deadline") {
+  slow_pool starting{1, {"1 hangs", "2 hangs", "3 hangs", "4 hangs"}};
+  starting.run.advance(5100ms);
+  CHECK(starting.tree->up());
+
+  slow_pool stopping{1, {"1 cannot flush", "2 cannot flush", "3 cannot flush", "4 cannot flush"}};
+  stopping.run.advance(3s);
+  stopping.stop();
+  stopping.run.advance(5100ms);
+  CHECK(stopping.tree->ended());
+}
+
+TEST_CASE("replicas that wait for one server in turn each have their whole deadline") {
+  int replies = 0;
+  world w{1};
+  w.open([&](children& shop) {
+    shop.replicas<login_client>(
+        {.id = "pool", .replicas = 8, .child = {.shutdown = 3s, .start_deadline = 3s}},
+        shop.add<login_server>("server"), &replies);
+  });
+  w.run.advance(8100ms);
+  CHECK(replies == 8);
+  CHECK(w.told.brief.take().empty());
+  w.stop();
+  w.run.advance(8100ms);
+  CHECK(w.tree->ended());
+  CHECK(replies == 16);
 }
 
 TEST_CASE("a group that is stopped or killed while its replicas start ends them all at once") {
