@@ -336,6 +336,8 @@ result<void> node::stop(milliseconds deadline) {
   finish_attempts(detail::core_of(*impl_->home), deadline);
   impl_->handing_over = true;
   if (impl_->tree) {
+    detail::core& home = detail::core_of(*impl_->home);
+    detail::context_of(home).limit_finishing(home.clock.read(), (left() - thread_time).count());
     if (impl_->tree->up())
       (void)cluster_shell_access::of(*impl_->nodes).hosts().leave(std::min(left() / 2, drain_time));
     impl_->tree->stop(std::max(milliseconds{1}, left() - thread_time));

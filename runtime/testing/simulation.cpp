@@ -9,6 +9,7 @@
 #include <coppice/runtime/cluster/group_roles_private.hpp>
 #include <coppice/runtime/testing/network_private.hpp>
 #include <coppice/runtime/testing/timeline_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <cstdio>
 #include <deque>
@@ -547,11 +548,12 @@ void simulation::shut_down(std::size_t node, std::chrono::milliseconds deadline)
   const auto drained = [&hosts, alone] { return alone || hosts.has_left(); };
   const auto leave = [=, this] { stop(node, std::min(deadline / 2, longest_leave)); };
   auto& attempts = home.attempts;
-  const auto drain = [=, this, &hosts, &attempts] {
+  const auto drain = [=, this, &hosts, &home, &attempts] {
     attempts.finish();
     const time_point now = impl_->time.now();
     const auto time = std::min<time_point::duration>((until - now) / 2, longest_drain);
     hosts.limit_drain(std::chrono::duration_cast<std::chrono::milliseconds>(time));
+    coppice::detail::context_of(home).limit_finishing(home.clock.now(), (until - now) / 1ms);
     if (!alone) hosts.drain(true);
     impl_->when(node, drained, now + time, [=, this] { impl_->stop_tree(node, until, leave); });
   };

@@ -96,6 +96,8 @@ bool keyed_group::departures::has_finished_mailbox(const entry& e, departure& d)
   cell& actor = *e.actor;
   if (d.stop_by == 0) d.stop_by = actor.now() + actor.shutdown_ms();
   if (workload_of(actor).has_delegated) return false;
+  if (group_.limits_.alone)
+    d.stop_by = std::min<tick>(d.stop_by, context_of(actor).finishing_until);
   if (actor.now() >= d.stop_by) return true;
   if (group_.router_->has_failed_to_start() && !has_passed_on_events(e, d)) return false;
   const bool is_running = actor.state() == cell_state::running;

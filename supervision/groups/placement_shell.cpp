@@ -155,7 +155,8 @@ bool placement_shell::defers_stop(const exit_reason& why) {
   const tick now = group_.now();
   std::atomic<tick>& since = context_of(group_).finishing_since;
   if (since == 0 || now - since > 2 * longest_stop_delay_ms) since = now;
-  stop_by_ = std::max(since + shutdown_ms_, now + placement::poll_ms);
+  stop_by_ = std::max(std::min(since + shutdown_ms_, context_of(group_).finishing_until.load()),
+                      now + placement::poll_ms);
   deferred_stop_ = why;
   alarm_.forget();
   set_alarm();

@@ -420,3 +420,59 @@ TEST_CASE("postponed one-way messages keep an unused actor unless a new key need
   n.run.advance(1s);
   CHECK(finished == 1);
 }
+
+namespace {
+
+/// Needs 14 s to flush.
+class writer : public actor<chore, locate> {
+ public:
+  writer(int* flushed, std::uint32_t node) : flushed_(*flushed), node_(node) {}
+  task<done> on(const chore& x) {
+    auto working = pause(millis{x.takes_ms});
+    co_await working;
+    co_return done{};
+  }
+  location on(const locate&) const { return {node_}; }
+  task<> stopping(const exit_reason&) {
+    auto flushing = pause(14s);
+    co_await flushing;
+    ++flushed_;
+  }
+
+ private:
+  int& flushed_;
+  const std::uint32_t node_;
+};
+
+}  // namespace
+
+TEST_CASE("a stopping node's backlog leaves its groups their shutdown time") {
+  bool is_singleton = false, is_backlog_elsewhere = false;
+  SUBCASE("replicas") {}
+  SUBCASE("a singleton") { is_singleton = true; }
+  SUBCASE("the backlog of a group that stops earlier") { is_backlog_elsewhere = true; }
+  struct both {
+    ref<chore, locate> writers, workers;
+  };
+  int flushed = 0, finished = 0;
+  three_trees<both> c{
+      {}, true, [&](children& top, both& own, std::size_t i) {
+        const auto node = static_cast<std::uint32_t>(i);
+        const group_spec spec{.id = "writers", .child = {.shutdown = 15s}};
+        if (is_singleton)
+          own.writers =
+              top.singleton<writer>({.id = "writers", .child = {.shutdown = 15s}}, &flushed, node);
+        else own.writers = top.replicas<writer>(spec, &flushed, node);
+        own.workers = top.replicas<worker>(group_spec{.id = "workers", .child = {.shutdown = 10s}},
+                                           setup{&finished});
+      }};
+  c.start();
+  c.run.advance(2s);
+  const std::size_t host = c.ask(0, c.at[0].writers, locate{}).value().node;
+  for (int i = 0; i < 600; ++i)
+    c.send(host, is_backlog_elsewhere ? c.at.at(host).workers : c.at.at(host).writers, chore{});
+  c.run.advance(100ms);
+  c.run.shut_down(host, 25s);
+  REQUIRE(c.run.advance_until([&] { return !c.run[host].running(); }, 30s));
+  CHECK(flushed == 1);
+}

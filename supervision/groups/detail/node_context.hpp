@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -71,6 +72,10 @@ class node_context final : public core::extension {
   void note_child(const actor_type& type);
   /// The events of those children that can come from other nodes.
   std::vector<const event_type*> named_events();
+  /// A child other than a supervisor has this `shutdown` time.
+  void note_shutdown(tick ms) noexcept;
+  /// The node has `ms` left to stop its tree. Sets `finishing_until`.
+  void limit_finishing(tick now, tick ms) noexcept;
   /// One of the registries below, which is created at first use.
   template <class Registry>
   Registry& get_or_create(std::shared_ptr<Registry>& slot) {
@@ -103,6 +108,8 @@ class node_context final : public core::extension {
   reachable_nodes reachable;
   /// When a group first delayed its stop to finish its messages. Later groups share that time.
   std::atomic<tick> finishing_since{0};
+  /// On a stopping node, singletons and replicas finish their mailboxes only until this time.
+  std::atomic<tick> finishing_until{std::numeric_limits<tick>::max()};
   /// On a stopping node, departing actors get no requests after this time. Zero: it is not
   /// stopping.
   std::atomic<tick> late_requests_until{0};
@@ -120,6 +127,7 @@ class node_context final : public core::extension {
   std::unordered_map<const type_id*, field_name_check> name_checks_;
   std::atomic<const actor_type*> last_child_{nullptr};
   std::vector<const event_type*> named_events_;
+  std::atomic<tick> longest_shutdown_ms_{0};
 
  public:
   // Last, because destroying the addresses in them may use the members above.
