@@ -118,7 +118,8 @@ bool server::implementation::may_accept() {
 void server::implementation::admit(unique_fd socket, std::string peer) {
   counted.connections.fetch_add(1, std::memory_order_relaxed);
   // The ports for health checks and commands are what the reserve is for.
-  lacks_descriptors = budget && tcp::is_reserved_descriptor(socket.get(), tcp::reserve::quarter);
+  lacks_descriptors =
+      budget && tcp::is_reserved_descriptor(socket.get(), tcp::reserve::health_checks);
   const std::size_t limit = lacks_descriptors ? admitted.load() : options.limits.connections;
   const bool is_surplus = admitted >= limit && !make_room(limit);
   if (lacks_descriptors) report_lack_of_descriptors();
@@ -161,7 +162,7 @@ void server::implementation::report_lack_of_descriptors() {
 /// False: new clients must wait in the kernel's backlog until a surplus connection is answered.
 bool server::implementation::make_room_to_refuse() {
   std::erase_if(surplus, [](const std::weak_ptr<connection>& x) { return x.expired(); });
-  return surplus.size() < max_surplus_connections / (lacks_descriptors ? 8 : 1) ||
+  return surplus.size() < max_surplus_connections / (lacks_descriptors ? 32 : 1) ||
          std::ranges::any_of(surplus, [](const std::weak_ptr<connection>& x) {
            const auto client = x.lock();
            return client && client->close_if_draining();

@@ -24,9 +24,9 @@ inline bool are_descriptors_short() {
   return used >= limit.rlim_max - descriptor_reserve(limit.rlim_max) * 3 / 2;
 }
 
-/// A TCP listener leaves the whole reserve. HTTP listeners and `connect` leave a quarter of it,
-/// because programs rely on them for nearly all of a low limit.
-enum class reserve : std::uint8_t { whole, quarter };
+/// A TCP listener leaves the whole reserve, and `connect` a quarter. An HTTP listener leaves only
+/// enough for health checks, because its default `connections` need nearly all of a limit of 1,024.
+enum class reserve : std::uint8_t { whole, quarter, health_checks };
 
 /// The kernel assigns the lowest free number, so all lower ones are in use. The soft limit is
 /// raised only when connections need it, because a program may rely on it for `select`.
@@ -37,6 +37,7 @@ inline bool is_reserved_descriptor(int descriptor, reserve kept) {
   if (number < limit.rlim_cur - descriptor_reserve(limit.rlim_cur)) return false;
   const rlimit raised{std::min(2 * limit.rlim_cur, limit.rlim_max), limit.rlim_max};
   const rlim_t all = ::setrlimit(RLIMIT_NOFILE, &raised) == 0 ? raised.rlim_cur : limit.rlim_cur;
+  if (kept == reserve::health_checks) return number + std::clamp<rlim_t>(all / 128, 8, 64) >= all;
   return number >= all - descriptor_reserve(all) / (kept == reserve::whole ? 1 : 4);
 }
 

@@ -117,7 +117,7 @@ def main(build: str, scenario: str | None = None) -> int:
         "receive_queues": lambda: receive_queues(program),
         "closed_sockets": lambda: closed_sockets(program),
         "soft_limit": lambda: descriptors(program, "1024:4096", 1000),
-        "hard_limit": lambda: descriptors(program, "1024:1024", 900),
+        "hard_limit": lambda: descriptors(program, "1024:1024", 985),
     }, scenario)
 
 
