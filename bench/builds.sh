@@ -52,9 +52,9 @@ build_shop() {
   local fast=()
   export PKG_CONFIG_PATH=$PWD/prefix/lib/pkgconfig
   if [ -e cmake/fast_debug_build.cmake ]; then
-    fast=(-include all.hpp -fuse-ld=lld)
+    fast=(-g -include all.hpp -Winvalid-pch -fuse-ld=lld)
     echo '#include <coppice/coppice.hpp>' >all.hpp
-    [ -e all.hpp.gch ] || g++ -std=c++20 $(pkg-config --cflags coppice) all.hpp -o all.hpp.gch
+    [ -e all.hpp.gch ] || g++ -std=c++20 -g $(pkg-config --cflags coppice) all.hpp -o all.hpp.gch
   fi
   g++ -std=c++20 "${fast[@]}" examples/shop/shop.cpp -o shop $(pkg-config --cflags --libs coppice)
 }
