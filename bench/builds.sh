@@ -20,7 +20,7 @@ git -C "$root" archive "$1" | tar -x -C other
 # Runs a command in the folder of a side, and appends its CPU and wall seconds to SIDE.ROW.
 timed() {  # timed SIDE ROW COMMAND...
   local TIMEFORMAT='%U %S %R'
-  { time (cd "$1" && "${@:3}") >log 2>&1; } 2>>"$1.$2" || { tail -n 40 log >&2 && return 1; }
+  { time (cd "$1" && "${@:3}" >../log 2>&1); } 2>>"$1.$2" || { tail -n 40 log >&2 && return 1; }
 }
 median() { sort -n | awk '{ x[NR] = $1 } END { print (x[int((NR + 1) / 2)] + x[int(NR / 2) + 1]) / 2 }'; }
 cpu_seconds() { awk '{ print $1 + $2 }' "$1" | median; }
