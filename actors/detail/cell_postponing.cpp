@@ -172,19 +172,14 @@ void cell::schedule_postponed_sweep(tick due) {
 
 /// From now on, the rules of the mailbox decide whether the next incarnation gets the messages.
 void cell::return_postponed() noexcept {
-  postponed_messages& all = *extras_->postponed;
-  all.release_all();
-  all.is_overfull = false;
   node_queue returned;
-  while (node* const x = all.take_released([](const event_type&) { return true; })) {
-    if ((!x->type->counted() && x->type->kind != node_kind::credit) || is_expired(*x, now())) {
-      discard_postponed(*this, x);
-      continue;
-    }
+  extras_->postponed->take_all([&](node* x) {
+    if ((!x->type->counted() && x->type->kind != node_kind::credit) || is_expired(*x, now()))
+      return discard_postponed(*this, x);
     x->next = nullptr;
     if (x->type->counted()) enters_mailbox(*x);
     returned.append(x);
-  }
+  });
   take_over_reserve(*extras_->postponed_reserve);
   sweep_postponed();
   returned.append(std::exchange(extras_->interleaved, {}).first);

@@ -35,8 +35,10 @@ class postponed_messages {
   std::size_t uncounted() const noexcept { return uncounted_; }
   std::uint64_t kib() const noexcept { return kib_; }
   /// The same figures without what was postponed when the last credit passed.
-  std::size_t counted_since_credit() const noexcept { return counted() - counted_at_credit_; }
-  std::uint64_t kib_since_credit() const noexcept { return kib_ - kib_at_credit_; }
+  std::size_t counted_since_credit() const noexcept {
+    return counted() - std::min(counted_at_credit_, counted());
+  }
+  std::uint64_t kib_since_credit() const noexcept { return kib_ - std::min(kib_at_credit_, kib_); }
   /// No later than the first deadline of a request. Zero: there is none.
   tick first_deadline() const noexcept { return first_deadline_; }
   /// Whether a type is postponed, or a released message waits.
@@ -54,8 +56,17 @@ class postponed_messages {
     if (const std::size_t index = index_of(&event); index < types_.size()) types_[index].is_on = on;
     else if (on) types_.push_back({&event, true, {}});
   }
-  void release_all() noexcept {
+  /// Passes all messages and then all credits to `take`, oldest first, and postpones no further
+  /// type. The next incarnation may postpone as many again, so the last credit's figures remain.
+  template <class Take>
+  void take_all(Take take) noexcept {
+    const std::size_t counted_at_credit = counted_at_credit_;
+    const std::uint64_t kib_at_credit = kib_at_credit_;
     for (of_type& t : types_) t.is_on = false;
+    is_overfull = false;
+    while (node* const x = take_released([](const event_type&) { return true; })) take(x);
+    counted_at_credit_ = counted_at_credit;
+    kib_at_credit_ = kib_at_credit;
   }
 
   /// Requires `is_on(&event)`.
@@ -141,6 +152,7 @@ class postponed_messages {
     size_.store(size() + static_cast<std::uint32_t>(change), std::memory_order_relaxed);
     if (!is_counted) uncounted_ += static_cast<std::size_t>(change);
     kib_ += static_cast<std::uint64_t>(change) * weight;
+    if (change > 0) return;
     counted_at_credit_ = std::min(counted_at_credit_, counted());
     kib_at_credit_ = std::min(kib_at_credit_, kib_);
   }

@@ -513,6 +513,7 @@ bool actor_session::on_credit(lane on, reader& from) {
   }
   credits_.fetch_add(1, std::memory_order_relaxed);
   auto* x = new detail::credit_node;
+  x->until = deadline_after(with_.home.clock.now(), left);
   x->seq = correlation;
   await_answer(on, *x);
   who->ask(x);

@@ -2,6 +2,10 @@
 // Backpressure within and between nodes, as docs/concepts/patterns.md and remote.md describe it.
 #include "three_trees.hpp"
 
+#include <coppice/actors/postpone.hpp>
+
+#include <stdexcept>
+
 using namespace simulated_trees;
 
 namespace {
@@ -120,4 +124,56 @@ TEST_CASE("a sender that awaits room after each batch loses nothing on another n
 
 TEST_CASE("a paced sender loses nothing of many jobs that are smaller than a batch") {
   CHECK(samples_lost<paced_uploader>(recorder_on::same_node, 900, 10) == 0);
+}
+
+namespace {
+
+struct open_gate {
+  using reply = done;
+};
+struct crash {};
+
+/// Postpones its samples in each incarnation, until the gate opens.
+class gated_recorder : public actor<sample, open_gate, crash> {
+ public:
+  explicit gated_recorder(int* recorded) : recorded_(*recorded) { postpone<sample>(*this, true); }
+  void on(const sample&) { ++recorded_; }
+  done on(const open_gate&) {
+    postpone<sample>(*this, false);
+    return {};
+  }
+  static void on(const crash&) { throw std::runtime_error("a bug"); }
+
+ private:
+  int& recorded_;
+};
+
+}  // namespace
+
+TEST_CASE("a paced sender loses nothing to a receiver that postpones, also across its restart") {
+  for (const std::size_t sender : {0U, 1U})
+    for (const bool restarts : {false, true}) {
+      CAPTURE(sender);
+      CAPTURE(restarts);
+      int recorded = 0;
+      three_trees<gated_recorder::address> c{
+          {}, false, [&](children& top, gated_recorder::address& own, std::size_t) {
+            own = top.add<gated_recorder>({.id = "recorder", .capacity = 1'000}, &recorded);
+          }};
+      c.start();
+      ref<upload> uploader;
+      c.run.run_on(sender, [&](testing::simulated_node& n) {
+        uploader = n.system().spawn<paced_uploader>(
+            {.id = "uploader"}, sender == 1 ? ref<sample>{c.at[1]} : remote_recorder(n));
+      });
+      auto job = c.begin(sender, uploader, upload{5'000});
+      c.run.advance(1s);
+      CHECK_FALSE(job.ready());
+      if (restarts) c.send(1, c.at[1], crash{});
+      c.run.advance(1s);
+      REQUIRE(c.ask(1, c.at[1], open_gate{}));
+      c.run.advance(2s);
+      CHECK(job.take());
+      CHECK(recorded == 5'000);
+    }
 }
