@@ -43,9 +43,10 @@ void node_context::note_shutdown(tick ms) noexcept {
 }
 
 /// The tree is killed when a tenth of its time is left. Until then, the slowest child must have had
-/// its `shutdown` time.
+/// its `shutdown` time. A time that can never fit, such as `infinity`, must not cost the other
+/// actors their mailboxes, so those always get the default `shutdown` time.
 void node_context::limit_finishing(tick now, tick ms) noexcept {
-  constexpr tick shortest_ms = 1'000;
+  const tick shortest_ms = std::min<tick>(5'000, ms / 2);
   finishing_until = now + std::max(shortest_ms, ms - ms / 10 - longest_shutdown_ms_);
 }
 

@@ -476,3 +476,38 @@ TEST_CASE("a stopping node's backlog leaves its groups their shutdown time") {
   REQUIRE(c.run.advance_until([&] { return !c.run[host].running(); }, 30s));
   CHECK(flushed == 1);
 }
+
+TEST_CASE("an actor with an unlimited shutdown time does not cost a stopping group its backlog") {
+  int flushed = 0, finished = 0;
+  three_trees<ref<chore, locate>> c{
+      {}, true, [&](children& top, ref<chore, locate>& own, std::size_t) {
+        top.add<writer>({.id = "writer", .shutdown = infinity}, &flushed, 0U);
+        own = top.replicas<worker>(group_spec{.id = "workers"}, setup{&finished});
+      }};
+  c.start();
+  c.run.advance(2s);
+  for (int i = 0; i < 40; ++i) c.send(0, c.at[0], chore{});
+  c.run.advance(10ms);
+  c.run.shut_down(0, 25s);
+  REQUIRE(c.run.advance_until([&] { return !c.run[0].running(); }, 30s));
+  CHECK(finished == 40);
+  CHECK(flushed == 1);
+}
+
+TEST_CASE("a full group evicts an idle actor from behind hundreds with postponed messages") {
+  constexpr int waiting = 300;
+  int finished = 0;
+  ref<chore, locate, lock_door> all;
+  one_node n{[&](children& top) {
+    all = top.keyed<door>({.id = "all", .capacity = waiting + 1}, setup{&finished});
+  }};
+  for (int i = 0; i < waiting; ++i) {
+    n.run.send(all, lock_door{std::to_string(i)});
+    n.run.send(all, chore{std::to_string(i)});
+  }
+  n.run.advance(2h);
+  for (int i = 0; i < 20; ++i) REQUIRE(n.run.ask(all, locate{"new " + std::to_string(i)}));
+  for (int i = 0; i < waiting; ++i) n.run.send(all, lock_door{std::to_string(i), false});
+  n.run.advance(1s);
+  CHECK(finished == waiting);
+}
