@@ -24,7 +24,8 @@ struct indexed_arguments<std::index_sequence<Index...>, As...> : stored_argument
   template <class... Given>
     requires(sizeof...(Given) == sizeof...(As) && sizeof...(Given) > 0 &&
              !(std::is_same_v<std::remove_cvref_t<Given>, indexed_arguments> || ...))
-  indexed_arguments(Given&&... given) : stored_argument<Index, As>{std::forward<Given>(given)}... {}
+  indexed_arguments(Given&&... given)
+      : stored_argument<Index, As>{static_cast<As>(std::forward<Given>(given))}... {}
 
   /// Calls `f` with all arguments.
   template <class F>

@@ -59,3 +59,34 @@ TEST_CASE("a child that is never made again keeps its arguments once, others twi
     CHECK(again.use_count() == 1 + 2);  // a restart of the desk makes it again
   }
 }
+
+namespace {
+
+struct price_list {
+  explicit price_list(int of_nails) : nails(of_nails) {}
+  explicit price_list(const price_list&) = default;
+  int nails;
+};
+struct get_price {
+  std::string shop;
+  static constexpr auto key = &get_price::shop;
+  using reply = answer;
+};
+class seller : public actor<get_price> {
+ public:
+  explicit seller(const price_list& prices) : nails_(prices.nails) {}
+  answer on(const get_price&) const { return {nails_, incarnation()}; }
+
+ private:
+  const int nails_;
+};
+
+}  // namespace
+
+TEST_CASE("an argument of a keyed group may have an explicit copy constructor") {
+  const price_list prices{7};
+  world w;
+  ref<get_price> sellers;
+  w.open([&](children& s) { sellers = s.keyed<seller>("sellers", prices); });
+  CHECK(w.run.ask(sellers, get_price{"north"}).value().number == 7);
+}
