@@ -3,6 +3,7 @@
 
 #include <coroutine>
 #include <exception>
+#include <new>
 #include <optional>
 #include <type_traits>
 #include <utility>
@@ -105,9 +106,26 @@ class [[nodiscard]] task {
       static_assert(std::is_constructible_v<T, U>,
                     "coppice: this value does not convert to the R of task<R>; to co_return an "
                     "error or a result, declare the coroutine as task<result<R>>");
-      if constexpr (std::is_constructible_v<T, U>) value.emplace(std::forward<U>(v));
+      if constexpr (std::is_constructible_v<T, U>) {
+        if (has_value) value.~T();  // a destructor has thrown after an earlier `co_return`
+        has_value = false;
+        ::new (static_cast<void*>(&no_value)) T(std::forward<U>(v));
+        has_value = true;
+      }
     }
-    std::optional<T> value;
+
+    // Written out because a std::optional takes about forty instantiations for each `T`.
+    promise_type() noexcept {}
+    promise_type(const promise_type&) = delete;
+    promise_type& operator=(const promise_type&) = delete;
+    ~promise_type() {
+      if (has_value) value.~T();
+    }
+    union {
+      char no_value;
+      T value;
+    };
+    bool has_value = false;
   };
 
   task(detail::fresh<promise_type> made) noexcept : frame_(made.promise) {
@@ -124,7 +142,7 @@ class [[nodiscard]] task {
     frame_->owner = nullptr;
     return std::exchange(frame_, nullptr);
   }
-  static T&& take(detail::frame& f) { return std::move(*promise_of(f).value); }
+  static T&& take(detail::frame& f) { return std::move(promise_of(f).value); }
 
  private:
   struct awaiter {

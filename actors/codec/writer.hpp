@@ -93,7 +93,7 @@ class writer {
     if (x.size() < 0x20) at = byte(at, 0xa0u | static_cast<unsigned>(x.size()));
     else if (x.size() <= 0xff) at = big_endian(at, 0xd9, static_cast<std::uint8_t>(x.size()));
     else at = long_head(at, 0xda, x.size());
-    return content(at, std::as_bytes(std::span(x)));
+    return content(at, {reinterpret_cast<const std::byte*>(x.data()), x.size()});
   }
   std::byte* bytes(std::byte* at, std::span<const std::byte> x) {
     at = room(at, 5);
