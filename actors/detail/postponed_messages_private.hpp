@@ -153,8 +153,8 @@ class postponed_messages {
     if (!is_counted) uncounted_ += static_cast<std::size_t>(change);
     kib_ += static_cast<std::uint64_t>(change) * weight;
     if (change > 0) return;
-    counted_at_credit_ = std::min(counted_at_credit_, counted());
-    kib_at_credit_ = std::min(kib_at_credit_, kib_);
+    if (is_counted && counted_at_credit_ > 0) --counted_at_credit_;
+    kib_at_credit_ -= std::min<std::uint64_t>(kib_at_credit_, weight);
   }
   void note_deadline(const node& x) noexcept {
     if (x.type->kind != node_kind::request && x.type->kind != node_kind::credit) return;

@@ -310,7 +310,8 @@ void keyed_group::forget(entry& e) {
 bool keyed_group::passivate_oldest(bool spares_timers) {
   int looked_at = 0;
   entry* last_resort = nullptr;  // it would lose postponed messages
-  std::size_t may_spare = std::min<std::size_t>(all_.size(), 1'000);  // of those, uncounted
+  // So many actors with postponed messages do not count.
+  std::size_t may_spare = std::min<std::size_t>(all_.size(), 1'000);
   // Actors that wait for their shard do not count, or a run of them would hide the idle ones.
   std::size_t may_skip = all_.size();
   for (auto at = by_age_.begin(); at != by_age_.end() && looked_at < most_looked_at; ++looked_at) {
@@ -326,13 +327,14 @@ bool keyed_group::passivate_oldest(bool spares_timers) {
       --may_skip;
       --looked_at;
     }
+    const bool has_postponed = !spares_timers && workload_of(*e.actor).has_postponed();
+    if (has_postponed && may_spare > 0) {
+      --may_spare;
+      --looked_at;
+    }
     if (!may_evict(e) || (spares_timers && has_background_work(e))) continue;
-    if (!spares_timers && workload_of(*e.actor).has_postponed()) {
+    if (has_postponed) {
       if (!last_resort) last_resort = &e;
-      if (may_spare > 0) {
-        --may_spare;
-        --looked_at;
-      }
       continue;
     }
     leave(e);

@@ -43,10 +43,9 @@ void node_context::note_shutdown(tick ms) noexcept {
 }
 
 /// The tree is killed when a tenth of its time is left. Until then, the slowest child must have had
-/// its `shutdown` time. A time that can never fit, such as `infinity`, must not cost the other
-/// actors their mailboxes, so those always get the default `shutdown` time.
+/// its `shutdown` time.
 void node_context::limit_finishing(tick now, tick ms) noexcept {
-  const tick shortest_ms = std::min<tick>(5'000, ms / 2);
+  constexpr tick shortest_ms = 1'000;
   finishing_until = now + std::max(shortest_ms, ms - ms / 10 - longest_shutdown_ms_);
 }
 

@@ -451,6 +451,8 @@ TEST_CASE("a stopping node's backlog leaves its groups their shutdown time") {
   SUBCASE("replicas") {}
   SUBCASE("a singleton") { is_singleton = true; }
   SUBCASE("the backlog of a group that stops earlier") { is_backlog_elsewhere = true; }
+  millis deadline = 25s;
+  SUBCASE("a deadline that the shutdown time only just fits into") { deadline = 18s; }
   struct both {
     ref<chore, locate> writers, workers;
   };
@@ -472,16 +474,16 @@ TEST_CASE("a stopping node's backlog leaves its groups their shutdown time") {
   for (int i = 0; i < 600; ++i)
     c.send(host, is_backlog_elsewhere ? c.at.at(host).workers : c.at.at(host).writers, chore{});
   c.run.advance(100ms);
-  c.run.shut_down(host, 25s);
+  c.run.shut_down(host, deadline);
   REQUIRE(c.run.advance_until([&] { return !c.run[host].running(); }, 30s));
   CHECK(flushed == 1);
 }
 
-TEST_CASE("an actor with an unlimited shutdown time does not cost a stopping group its backlog") {
-  int flushed = 0, finished = 0;
+TEST_CASE("the shutdown time of an actor without `stopping` costs a stopping group no backlog") {
+  int finished = 0;
   three_trees<ref<chore, locate>> c{
       {}, true, [&](children& top, ref<chore, locate>& own, std::size_t) {
-        top.add<writer>({.id = "writer", .shutdown = infinity}, &flushed, 0U);
+        top.add<worker>({.id = "idle", .shutdown = infinity}, setup{&finished});
         own = top.replicas<worker>(group_spec{.id = "workers"}, setup{&finished});
       }};
   c.start();
@@ -491,7 +493,6 @@ TEST_CASE("an actor with an unlimited shutdown time does not cost a stopping gro
   c.run.shut_down(0, 25s);
   REQUIRE(c.run.advance_until([&] { return !c.run[0].running(); }, 30s));
   CHECK(finished == 40);
-  CHECK(flushed == 1);
 }
 
 TEST_CASE("a full group evicts an idle actor from behind hundreds with postponed messages") {
@@ -505,7 +506,8 @@ TEST_CASE("a full group evicts an idle actor from behind hundreds with postponed
     n.run.send(all, lock_door{std::to_string(i)});
     n.run.send(all, chore{std::to_string(i)});
   }
-  n.run.advance(2h);
+  SUBCASE("for a moment") { n.run.advance(1s); }
+  SUBCASE("for hours") { n.run.advance(2h); }
   for (int i = 0; i < 20; ++i) REQUIRE(n.run.ask(all, locate{"new " + std::to_string(i)}));
   for (int i = 0; i < waiting; ++i) n.run.send(all, lock_door{std::to_string(i), false});
   n.run.advance(1s);
