@@ -310,7 +310,8 @@ void keyed_group::forget(entry& e) {
 bool keyed_group::passivate_oldest(bool spares_timers) {
   int looked_at = 0;
   entry* last_resort = nullptr;  // it would lose postponed messages
-  // So many actors with postponed messages do not count.
+  // A run of actors with postponed messages must not hide the idle ones, so the search passes up to
+  // this many without counting them.
   std::size_t may_spare = std::min<std::size_t>(all_.size(), 1'000);
   // Actors that wait for their shard do not count, or a run of them would hide the idle ones.
   std::size_t may_skip = all_.size();
