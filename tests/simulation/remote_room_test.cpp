@@ -177,3 +177,58 @@ TEST_CASE("a paced sender loses nothing to a receiver that postpones, also acros
       CHECK(recorded == 5'000);
     }
 }
+
+namespace {
+
+struct note {};
+struct release_notes {};
+
+/// Like `gated_recorder`, but its second incarnation releases notes while it postpones the samples
+/// that the first has returned.
+class noting_recorder : public actor<sample, note, release_notes, open_gate, crash> {
+ public:
+  noting_recorder(int* recorded, int* starts) : recorded_(*recorded) {
+    postpone<sample>(*this, true);
+    postpone<note>(*this, true);
+    postpone<release_notes>(*this, ++*starts == 1);
+  }
+  void on(const sample&) { ++recorded_; }
+  static void on(const note&) {}
+  void on(const release_notes&) { postpone<note>(*this, false); }
+  done on(const open_gate&) {
+    postpone<sample>(*this, false);
+    return {};
+  }
+  static void on(const crash&) { throw std::runtime_error("a bug"); }
+
+ private:
+  int& recorded_;
+};
+
+}  // namespace
+
+TEST_CASE("a restarted receiver keeps a paced batch while it releases another type") {
+  int recorded = 0, starts = 0, other_starts = 0;
+  three_trees<noting_recorder::address> c{
+      {}, false, [&](children& top, noting_recorder::address& own, std::size_t index) {
+        own = top.add<noting_recorder>({.id = "recorder", .capacity = 1'100}, &recorded,
+                                       index == 0 ? &starts : &other_starts);
+      }};
+  c.start();
+  ref<upload> uploader;
+  c.run.run_on(0, [&](testing::simulated_node& n) {
+    uploader = n.system().spawn<paced_uploader>({.id = "uploader"}, ref<sample>{c.at[0]});
+  });
+  c.send(0, c.at[0], note{});
+  c.send(0, c.at[0], release_notes{});
+  c.run.advance(1s);
+  auto job = c.begin(0, uploader, upload{2'000});
+  c.run.advance(1s);
+  c.send(0, c.at[0], crash{});
+  c.run.advance(1s);
+  REQUIRE(starts == 2);
+  REQUIRE(c.ask(0, c.at[0], open_gate{}));
+  c.run.advance(1s);
+  CHECK(job.take());
+  CHECK(recorded == 2'000);
+}
