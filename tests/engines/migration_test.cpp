@@ -194,7 +194,8 @@ TEST_CASE("a restore into PostgreSQL keeps the fencing terms of the store that i
   const change lease{"c/nightly", 0, "\x93\xa1x" + term + '\5'};
   REQUIRE(opened(before)->write({&lease, 1}));
   cluster.succeed("restore", "copy.db");
-  CHECK(opened(after)->read({lease.key})->value == "\x93\xa0" + term + '\0');
+  // The lease is free, and has this release's two further fields.
+  CHECK(opened(after)->read({lease.key})->value == "\x95\xa0" + term + std::string(3, '\0'));
   CHECK(after.id != before.id);
 }
 

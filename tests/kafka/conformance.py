@@ -201,7 +201,7 @@ def stalled(build: Path) -> None:
 
         alpha.process.stop()
         site.put("lines", ["second"], beta)
-        eventually(lambda: check(["queue_stalled"]))
+        eventually(lambda: check(["queue_stalled", "no_host"]))
         require("degraded" in site.coppice("status", "--node", beta.name), "the status hides it")
         require("partition 0 has" in str(beta.admin("/api/members")), "no partition is named")
         alpha.process.start()
