@@ -200,6 +200,7 @@ void persister::on_store_reply() {
   commit_.complete = false;
   if (commits_.current() == commit_state::phase::gathering) {
     drop_answer(commit_);
+    commit_.seq = 0;  // a late credit must not end the pause that may follow
     commits_.on_gathered();
     return advance();
   }
