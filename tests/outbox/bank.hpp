@@ -79,7 +79,7 @@ struct behaviour {
 class account : public coppice::durable<history, note, slow_note, ring, get_history, act> {
  public:
   explicit account(behaviour* how) : how_(*how) {}
-  using durable::change, durable::erase, durable::key, durable::send;
+  using durable::change, durable::erase, durable::key, durable::self, durable::send;
 
   void started() { how_.at_start(*this); }
   result<done> on(const note& n) { return record(n.text); }

@@ -96,3 +96,27 @@ TEST_CASE("a run whose handlers turn slow lets other requests through") {
   }
   CHECK(s.seen_by("bob") == numbered(660));
 }
+
+// The receiver's wait for further messages times out during a slow handler. Its credit then returns
+// during a gap that the receiver leaves for another owner of the key.
+TEST_CASE("a receiver that pauses its commits during slow runs is freed when it stops") {
+  site s;
+  ref<note> receiver;
+  s.how.at_start = [&](account& a) {
+    if (a.key() == "bob") receiver = a.self();
+  };
+  s.start();
+  detail::context_of(detail::core_of(s.run.system())).may_have_two_owners = true;
+  for (int round = 0; round < 80; ++round) {
+    REQUIRE(s.in_turn("ann", [&](account& a) {
+      for (int i = 0; i < 2; ++i) deliver(a, s.accounts, slow_note{"bob", "", 2});
+    }));
+    s.run.advance(5ms);
+  }
+  s.run.advance(10s);
+  REQUIRE(s.seen_by("bob").size() == 160);
+  s.stop();
+  s.run.advance(1h);
+  // An ended cell no longer holds itself, so the one reference is `receiver`.
+  CHECK(detail_ref::get(receiver)->held_only_by(0));
+}
