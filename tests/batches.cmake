@@ -124,7 +124,7 @@ batch(simulation modes outbox overload contested_queue quarantine announcement d
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model)
 batch(simulation placement placement_chaos)
 batch(simulation rank rank_chaos)
-batch(simulation follow remote_room collector zone family_move)
+batch(simulation follow remote_room collector zone family_move lease_manager)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers uploader progress)

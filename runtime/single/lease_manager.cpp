@@ -123,10 +123,12 @@ void lease_manager::ask_next(const std::string& name, single& s) {
   };
   if (q->writes) {
     ask(store_, store::change{lease_key(name), q->seen, encode_lease(q->record)}, store_time)
-        .then([this, still, name, term = q->record.term](const result<store::written>& done) {
+        .then([this, still, name, term = q->record.term,
+               is_own = q->record.holder == me_](const result<store::written>& done) {
           single* const one = still();
-          if (!one) {  // released meanwhile, but the record may now name this node
-            if (done && done->version != 0)
+          // Released meanwhile. A write that only asks for the lease has left it with its holder.
+          if (!one) {
+            if (is_own && done && done->version != 0)
               ask(store_,
                   store::change{lease_key(name), done->version, encode_lease({{}, term, lasts_})},
                   store_time)
