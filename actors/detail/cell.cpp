@@ -186,6 +186,7 @@ void cell::refused(node* x, lane::outcome why) noexcept {
   if (why == lane::outcome::full && has_elastic_mailbox() &&
       (why = push_into_reserve(x, advice)) == lane::outcome::put)
     return;
+  if ((why = push_beside_returned(x, why)) == lane::outcome::put) return;
   if (admits_own_message(x, why)) return;
   report_gap(*this, *x);
   home().dead(as_dead_letter(why), *x, this, advice.empty() ? overflow_advice(*this, why) : advice);

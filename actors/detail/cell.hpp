@@ -585,6 +585,7 @@ class cell {
   void sweep_postponed();
   void schedule_postponed_sweep(tick due);
   void return_postponed() noexcept;
+  lane::outcome push_beside_returned(node* x, lane::outcome why) noexcept;
   template <class Take>
   void remove_postponed(Take take) noexcept;
 

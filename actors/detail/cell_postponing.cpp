@@ -172,8 +172,12 @@ void cell::schedule_postponed_sweep(tick due) {
 
 /// From now on, the rules of the mailbox decide whether the next incarnation gets the messages.
 void cell::return_postponed() noexcept {
+  postponed_messages& all = *extras_->postponed;
+  const bool is_replaying = all.returned_until > handled();
+  all.returned_kib = std::max(all.kib(), is_replaying ? all.returned_kib.load() : 0);
+  all.returned_until = std::max<std::uint64_t>(all.returned_until, handled() + all.counted());
   node_queue returned;
-  extras_->postponed->take_all([&](node* x) {
+  all.take_all([&](node* x) {
     if ((!x->type->counted() && x->type->kind != node_kind::credit) || is_expired(*x, now()))
       return discard_postponed(*this, x);
     x->next = nullptr;
@@ -186,6 +190,29 @@ void cell::return_postponed() noexcept {
   returned.append(held_first_);
   held_first_ = returned.first;
   held_last_ = returned.last;
+}
+
+/// For a one-way message that the mailbox has refused with `why`. `room` did not count the
+/// postponed messages, so the batch that follows it must fit after a restart has returned them to
+/// the mailbox.
+lane::outcome cell::push_beside_returned(node* x, lane::outcome why) noexcept {
+  using enum lane::outcome;
+  if ((why != full && why != heavy) || policy_ == overflow::drop_oldest ||
+      !(marks_.load(std::memory_order_acquire) & has_postponed))
+    return why;
+  const postponed_messages& all = *extras_->postponed;
+  const std::uint64_t until = all.returned_until, done = handled();
+  const std::uint32_t weight = weight_of(*x);
+  if (until <= done || depth() >= capacity_ + std::min<std::uint64_t>(until - done, capacity_) ||
+      lane_.is_saturated() || (weight > 0 && is_refused_for_memory(home(), *x)))
+    return why;
+  const std::uint64_t before = weight_.fetch_add(weight, std::memory_order_relaxed);
+  const std::uint64_t of_others = before - std::min<std::uint64_t>(before, all.returned_kib);
+  const bool is_heavy = weight > 0 && of_others > 0 && of_others + weight > weight_limit_;
+  const lane::outcome outcome = is_heavy ? heavy : lane_.push_unlimited(x);
+  if (outcome == wake) schedule_for_event();
+  else if (outcome != put) take_off(weight);
+  return outcome == wake ? put : outcome;
 }
 
 }  // namespace coppice::detail

@@ -131,6 +131,9 @@ class postponed_messages {
 
   tick sweep_at = 0;  ///< when the owner looks for expired requests; zero: it does not
   bool is_overfull = false;  ///< the owner has added a one-way message beyond its limits
+  /// Any thread. The messages that `take_all` has returned to the mailbox weighed `returned_kib`,
+  /// and have left it when the owner has handled `returned_until` messages.
+  std::atomic<std::uint64_t> returned_until{0}, returned_kib{0};
 
  private:
   struct entry {

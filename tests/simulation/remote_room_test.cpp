@@ -232,3 +232,30 @@ TEST_CASE("a restarted receiver keeps a paced batch while it releases another ty
   CHECK(job.take());
   CHECK(recorded == 2'000);
 }
+
+TEST_CASE("a paced batch that arrives during the slow restart of a postponing receiver is kept") {
+  for (const std::size_t sender : {0U, 1U}) {
+    CAPTURE(sender);
+    int recorded = 0;
+    three_trees<gated_recorder::address> c{
+        {}, false, [&](children& top, gated_recorder::address& own, std::size_t) {
+          own = top.add<gated_recorder>(
+              {.id = "recorder", .capacity = 1'000, .backoff = {.first = 2s}}, &recorded);
+        }};
+    c.start();
+    ref<upload> uploader;
+    c.run.run_on(sender, [&](testing::simulated_node& n) {
+      uploader = n.system().spawn<paced_uploader>(
+          {.id = "uploader"}, sender == 1 ? ref<sample>{c.at[1]} : remote_recorder(n));
+    });
+    REQUIRE(c.ask(sender, uploader, upload{1'000}));
+    c.send(1, c.at[1], crash{});
+    c.run.advance(100ms);
+    auto job = c.begin(sender, uploader, upload{1'000});
+    c.run.advance(3s);
+    REQUIRE(c.ask(1, c.at[1], open_gate{}));
+    c.run.advance(1s);
+    CHECK(job.take());
+    CHECK(recorded == 2'000);
+  }
+}

@@ -7,6 +7,8 @@
 #include <doctest/doctest.h>
 
 #include <optional>
+#include <stdexcept>
+#include <string_view>
 
 using namespace coppice;
 using namespace puppets;
@@ -160,6 +162,35 @@ TEST_CASE("postponed messages survive a crash at the head of the mailbox") {
   CHECK(o.seen == lines{"a", "1", "b"});
   CHECK(asked.take());
   CHECK(o.waiting() == 0);
+}
+
+TEST_CASE("postponed messages leave the mailbox's limits to new ones during a restart") {
+  child_spec spec{.capacity = 2, .backoff = {.first = 1s}};
+  std::size_t size = 8;
+  SUBCASE("capacity") {}
+  SUBCASE("drop_newest") { spec.overflow = overflow::drop_newest; }
+  SUBCASE("mailbox_bytes") {
+    spec = {.mailbox_bytes = 100'000, .backoff = {.first = 1s}};
+    size = 40'000;
+  }
+  office o{spec};
+  const auto send_all = [&](std::string_view names) {
+    for (const char c : names) o.send(std::string(size, c));
+  };
+  send_all("ab");
+  CHECK_FALSE(o.run.ask(o.at, command{[](desk&) { throw std::runtime_error{"boom"}; }}));
+  send_all("cd");
+  CHECK(o.run.dead(dead_letter_reason::overflow) == 0);
+  send_all("efg");
+  o.run.advance(2s);
+  CHECK(o.seen == lines{"aaaaaaaa", "bbbbbbbb", "cccccccc", "dddddddd"});
+  CHECK(o.run.dead(dead_letter_reason::overflow) == 3);
+
+  // Once they are handled, the mailbox has its own limits again.
+  o.run.send(o.at, slow_letter{"blocks"});
+  o.run.run_until_idle();
+  send_all("hij");
+  CHECK(o.run.dead(dead_letter_reason::overflow) == 4);
 }
 
 TEST_CASE("postponed messages delay no stop, and fail like the rest of the mailbox") {
