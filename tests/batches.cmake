@@ -38,28 +38,28 @@ endfunction()
 batch(actors executor lane metric_registry pool processors rate_limit result run_queue slab
       load_shedder slice search_budget timer_queue wheel codec_golden reader writer)
 batch(actors address ask mailbox metrics timer turn exit_order link watch event logging_page shape)
-batch(actors coroutine coroutines_page cycle failure probe ref weight)
-batch(actors delegate finished_caller patterns_page relation_set reply_set starvation room
-      reserve_ledger)
-batch(actors backlog early_wake fairness queue_claim many_actors overflow_advice wait_shelves
-      guest_turns worker_limit)
+batch(actors coroutine coroutines_page cycle failure probe ref weight delegate finished_caller
+      patterns_page relation_set reply_set starvation room reserve_ledger backlog early_wake
+      fairness queue_claim many_actors overflow_advice wait_shelves guest_turns worker_limit
+      clock_entries many_replies outside_callback)
 batch(actors outside deferred_work stress missing_threads own_thread eventually codec_peers
       busy_workers)
 
-batch(supervision placement_rules last_messages backoff_model budget choice decision guard_rules id_index plan spec
-      verdict)
+batch(supervision placement_rules last_messages backoff_model budget choice decision guard_rules
+      id_index plan spec verdict owned_children owned_page postpone long_chain burst spawn_subtree
+      clock_entries ranking singleton_progress supervisor)
 batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed
-      failure_account)
-batch(supervision group guard ignore restart shutdown subtree supervision_otp tree mode overload
+      failure_account group guard ignore restart shutdown subtree supervision_otp tree mode overload
       pending_asks pool_scaling)
-batch(supervision owned_children owned_page postpone long_chain burst)
+
+batch(ownership ending random_tree)
 
 batch(config digest formats golden keys ranges read reference rules secret store toml url warnings
       settings)
 batch(config kafka mutation)
 
 batch(wire frame handle_table peer_session route session watch_table backlog golden lanes proxy_table
-      relations)
+      relations successor model handshake cause_kind)
 batch(wire certificates links poller tls)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
@@ -93,24 +93,23 @@ batch(store batch_queue group_commit log outage tombstone_sweeper shard_layout p
 batch(store engine killed rewind serving store)
 
 batch(durable commit_log commit_state dedup_table delivery_log gate keyed outcome refusal rollback
-      safe_transfer schema steps versions memory_pressure stored_refs)
+      safe_transfer schema steps versions memory_pressure stored_refs chaos two_processes)
 
 batch(queue block_log broker_bridge broker_health early_delivery event_block offset_tracker
-      partition_schedule retry_policy)
-batch(queue commit_size crash partitioned_broker overload queue two_processes)
+      partition_schedule retry_policy commit_size crash partitioned_broker overload queue
+      two_processes delivery outbox_adoption poison_search)
 batch(queue watch_thread node_stop)
 
 batch(single lease single)
 
 batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic
-      reminder_verdict waiting)
-batch(outbox changed_build changed_key migration activity activity_worker store_monitor
-      adoption_notes numbering shard_outage)
+      reminder_verdict waiting forwarder changed_build changed_key migration activity
+      activity_worker store_monitor adoption_notes numbering shard_outage)
 
 batch(collections format index journal pending_rows shards sweep table write_marks expiry)
 
-batch(routes json routes callers sockets presence groups signed_body)
-batch(routes from_json enum_names enum_builds with_state openapi)
+batch(routes json routes callers sockets presence groups signed_body from_json enum_names
+      enum_builds with_state openapi)
 
 batch(process external faults isolated)
 
@@ -118,13 +117,15 @@ batch(process external faults isolated)
 batch(simulation group_chaos keyed_chaos single_chaos deferral_chaos overload_chaos queue_chaos
       scaling simulation)
 batch(simulation away failure_kind group group_troubles keyed late_commit overlap singleton_start
-      store_batching actor_log clocks event_stream mixed_builds)
+      store_batching actor_log clocks event_stream mixed_builds follow remote_room collector zone
+      family_move lease_manager)
 batch(simulation modes outbox overload contested_queue quarantine announcement delayed_work held_work
-      new_build contested_key replaced_process established_children)
-batch(simulation channel channel_loss group_client tcp_nodes background actor_model)
-batch(simulation placement placement_chaos)
-batch(simulation rank rank_chaos)
-batch(simulation follow remote_room collector zone family_move lease_manager)
+      new_build contested_key replaced_process established_children registry
+      registry_cluster registry_limits subtree_failover distributed_page)
+batch(simulation channel channel_loss group_client tcp_nodes background actor_model hand_over
+      ill_replicas false_alarm forwarder accessors connection_crashes)
+batch(simulation placement placement_chaos rank rank_chaos registry_chaos bypass)
 
 batch(trace context export stored turn wire actor_tools delegation)
-batch(tcp socket find_frame output lost_connection random_peers uploader progress)
+batch(tcp socket find_frame output lost_connection random_peers uploader progress alarm_table
+      listener_health owned_children proxy_protocol)
