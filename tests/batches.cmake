@@ -4,24 +4,28 @@
 #
 # In a batch each file is wrapped in a namespace named after it (cmake/test_batch.cmake). Do not list
 # a file that depends on the qualified names of its own types, specialises a library's template,
-# reopens a header's namespace, or includes headers conditionally.
+# reopens a header's namespace, or includes headers conditionally. An UNWRAPPED batch can take such
+# files, if each declares all of its names in a namespace that no other of them uses.
 
-# batch(LAYER NAME...): compiles tests/LAYER/NAME_test.cpp for all NAMEs as one translation unit.
+# batch(LAYER NAME... [UNWRAPPED]): compiles tests/LAYER/NAME_test.cpp for all NAMEs as one
+# translation unit.
 function(batch layer first)
+  cmake_parse_arguments(PARSE_ARGV 2 arg UNWRAPPED "" "")
   program_of(program ${layer} ${first}_test)
-  foreach(name IN LISTS ARGN)
+  foreach(name IN LISTS arg_UNPARSED_ARGUMENTS)
     program_of(other ${layer} ${name}_test)
     if(NOT other STREQUAL program)
       message(FATAL_ERROR "tests/real_time.cmake puts ${name}_test.cpp into ${other}, but its batch "
                           "is part of ${program}. Move the file to another batch.")
     endif()
   endforeach()
-  set(sources ${first} ${ARGN})
+  set(sources ${first} ${arg_UNPARSED_ARGUMENTS})
   list(TRANSFORM sources REPLACE ".+" "${CMAKE_CURRENT_SOURCE_DIR}/${layer}/\\0_test.cpp")
   set(output ${CMAKE_CURRENT_BINARY_DIR}/batches/${layer}_${first}.cpp)
   set(script ${PROJECT_SOURCE_DIR}/cmake/test_batch.cmake)
   add_custom_command(OUTPUT ${output} DEPENDS ${script} ${sources} VERBATIM
-                     COMMAND ${CMAKE_COMMAND} -DOUTPUT=${output} "-DSOURCES=${sources}" -P ${script})
+                     COMMAND ${CMAKE_COMMAND} -DOUTPUT=${output} "-DSOURCES=${sources}"
+                             -DUNWRAPPED=${arg_UNWRAPPED} -P ${script})
   set_source_files_properties(${sources} PROPERTIES HEADER_FILE_ONLY ON)
   set_source_files_properties(${output} PROPERTIES
                               INCLUDE_DIRECTORIES ${CMAKE_CURRENT_SOURCE_DIR}/${layer})
@@ -36,8 +40,8 @@ function(batch layer first)
 endfunction()
 
 batch(actors executor lane metric_registry pool processors rate_limit result run_queue slab
-      load_shedder slice search_budget timer_queue wheel codec_golden reader writer)
-batch(actors address ask mailbox metrics timer turn exit_order link watch event logging_page shape)
+      load_shedder slice search_budget timer_queue wheel codec_golden reader writer reentrant
+      address ask mailbox metrics timer turn exit_order link watch event logging_page shape)
 batch(actors coroutine coroutines_page cycle failure probe ref weight delegate finished_caller
       patterns_page relation_set reply_set starvation room reserve_ledger backlog early_wake
       fairness queue_claim many_actors overflow_advice wait_shelves guest_turns worker_limit
@@ -59,7 +63,7 @@ batch(config digest formats golden keys ranges read reference rules secret store
 batch(config kafka mutation)
 
 batch(wire frame handle_table peer_session route session watch_table backlog golden lanes proxy_table
-      relations successor model handshake cause_kind)
+      relations successor model handshake cause_kind messages_page)
 batch(wire certificates links poller tls)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
@@ -115,7 +119,8 @@ batch(process external faults isolated)
 
 # The program `simulator` compiles a whole batch if one of its files plays seeds.
 batch(simulation group_chaos keyed_chaos single_chaos deferral_chaos overload_chaos queue_chaos
-      scaling simulation)
+      scaling simulation placement placement_chaos rank rank_chaos registry_chaos bypass)
+batch(simulation fairness changed_events cleanup overload_sweep topology UNWRAPPED)
 batch(simulation away failure_kind group group_troubles keyed late_commit overlap singleton_start
       store_batching actor_log clocks event_stream mixed_builds follow remote_room collector zone
       family_move lease_manager)
@@ -123,8 +128,8 @@ batch(simulation modes outbox overload contested_queue quarantine announcement d
       new_build contested_key replaced_process established_children registry
       registry_cluster registry_limits subtree_failover distributed_page)
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model hand_over
-      ill_replicas false_alarm forwarder accessors connection_crashes)
-batch(simulation placement placement_chaos rank rank_chaos registry_chaos bypass)
+      ill_replicas false_alarm forwarder accessors connection_crashes outside memory_store
+      testing_page)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers uploader progress alarm_table
