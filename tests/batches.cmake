@@ -4,8 +4,8 @@
 #
 # In a batch each file is wrapped in a namespace named after it (cmake/test_batch.cmake). Do not list
 # a file that depends on the qualified names of its own types, specialises a library's template,
-# reopens a header's namespace, or includes headers conditionally. An UNWRAPPED batch can take such
-# files, if each declares all of its names in a namespace that no other of them uses.
+# reopens a header's namespace, or includes headers conditionally. In an UNWRAPPED batch, only the
+# rule on includes applies, but no two files may declare the same name in one namespace.
 
 # batch(LAYER NAME... [UNWRAPPED]): compiles tests/LAYER/NAME_test.cpp for all NAMEs as one
 # translation unit.
