@@ -110,7 +110,7 @@ trixie_servers() {  # trixie_servers CTEST-ARGS...
 build_upgrades() {
   build release "${installed_targets[@]}" && building tests/upgrade/run.sh build/release --build-only
 }
-# The examples of earlier releases compile while the scenarios wait for their nodes.
+# The examples of the previous release compile while the scenarios wait for their nodes.
 release_upgrades() {
   step build_upgrades
   COMPILERS=g++ start released_examples when_idle tests/upgrade/released_examples.sh

@@ -72,7 +72,7 @@ Tests with the labels $other_commands belong to ./dev ci and ./dev check."
 
 # shellcheck disable=SC2034 # ci.sh and checks.sh use it
 process_programs=(test_engines kafka_service kafka_mock transfers_service browser_service
-  traffic_service)
+  traffic_service upgrade_service)
 # The long examples, the runbooks, the smoke tests and the browser tests. Their programs must exist.
 process_tests() {  # process_tests PRESET COUNT: runs COUNT tests at a time
   need cmake/packages.sh browser docs  # only the browser tests depend on them

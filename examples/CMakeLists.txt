@@ -132,14 +132,6 @@ coppice_instrument(tickets)
 set_target_properties(tickets PROPERTIES
                       RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/tickets)
 
-# tests/upgrade/run.sh compiles these services itself. The targets give clang-tidy compile commands.
-foreach(name service channel_service outbox_service rows_service workflow_service)
-  add_executable(upgrade_${name} EXCLUDE_FROM_ALL ${PROJECT_SOURCE_DIR}/tests/upgrade/${name}.cpp)
-  target_link_libraries(upgrade_${name} PRIVATE coppice_runtime)
-  coppice_instrument(upgrade_${name})
-endforeach()
-target_compile_definitions(upgrade_service PRIVATE APPENDED_FIELD)
-
 # The build of the fleet from which tests/examples/fleet.py upgrades.
 add_subdirectory(${PROJECT_SOURCE_DIR}/tests/examples/fleet_1
                  ${PROJECT_BINARY_DIR}/tests/examples/fleet_1)

@@ -84,11 +84,6 @@ set_source_files_properties(simulation/scenario_test.cpp PROPERTIES SKIP_PRECOMP
 coppice_tests(examples simulation LINKS coppice_runtime_testing
               INCLUDES ${PROJECT_SOURCE_DIR}/examples)
 
-# Compiles only if no released header declares a name that a released program may have.
-add_library(released_names OBJECT upgrade/released_names.cpp upgrade/released_names_0_6.cpp)
-set_target_properties(released_names PROPERTIES UNITY_BUILD OFF)
-target_link_libraries(released_names PRIVATE coppice_runtime_testing)
-
 # The seeded simulations are optimised, because they run for long. `./dev simulate` builds only them.
 coppice_header_set(optimised_tests PROGRAM ${test_headers} LINKS coppice_runtime doctest::doctest
                    OPTIONS -O1)
@@ -348,3 +343,4 @@ add_subdirectory(fuzz)
 add_subdirectory(systems)
 add_subdirectory(browser)
 add_subdirectory(traffic)
+add_subdirectory(upgrade)

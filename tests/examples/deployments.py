@@ -32,7 +32,6 @@ parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("build", type=Path)
 parser.add_argument("--only", metavar="SCENARIO")
 parser.add_argument("--server", choices=["etcd", "postgresql"], help="instead of a store file")
-parser.add_argument("--old", type=Path, help="the program built with an earlier release, for the first build")
 parser.add_argument("--records", type=int, default=1_500, help="for the scenario many_records")
 OPTIONS = parser.parse_args()
 BUILD: Path = OPTIONS.build.resolve()
@@ -57,7 +56,7 @@ class Lockers(Launched):
     def install(self, release: str, bug: str = "none", binary: Path | None = None) -> None:
         """Replaces the binary, as a linker or a package does."""
         (self.folder / "lockers").unlink(missing_ok=True)
-        shutil.copy(binary or (release == "first" and OPTIONS.old) or PROGRAM, self.folder / "lockers")
+        shutil.copy(binary or PROGRAM, self.folder / "lockers")
         self.edit('"--release.*]', f'"--release", "{release}", "--bug", "{bug}"]')
 
     def restart(self, *arguments: str, code: int = 0) -> str:
@@ -202,7 +201,7 @@ def bad_builds() -> None:
 def failing_frames_and_starts() -> None:
     """The only traffic is that of one sequential WebSocket client."""
     cluster = Lockers(nodes=2)
-    cluster.install("planning", binary=OPTIONS.old)
+    cluster.install("planning")
     with cluster, load([lambda: asyncio.run(cluster.send_frame())], 0.05):
         for bug, evidence in (("postpones", "(?s)WebSocket frames .*have failed.*the depot is closed"),
                               ("singleton", "(?s)planner has failed to start.*no such zone"),

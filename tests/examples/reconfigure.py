@@ -275,37 +275,16 @@ def test_service_manager(build: Path) -> None:
         eventually(site.check_members)
 
 
-def test_old_up(build: Path, old_coppice: Path) -> None:
-    with Site(build, "tickets", "alpha", "beta", "gamma") as site:
-        site.start(old_coppice)
-        with harmless_edit(site):
-            site.entries["beta"]["arguments"] = []
-            site.coppice("restart", fails="older release")
-        with harmless_edit(site):
-            site.add("delta")
-            site.coppice("restart", fails="older release")
-        site.coppice("stop", "beta")
-        site.coppice("start", "beta")
-        site.nodes.pop()
-        site.coppice("restart")
-        eventually(site.check_members)
-        site.up.stop()
-
-
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=Path, help="a build directory with the examples")
     parser.add_argument("--rounds", type=int, default=2, choices=range(1, 11), metavar="1..10",
                         help="each round adds, moves and removes a node")
     parser.add_argument("--only", metavar="SCENARIO")
-    parser.add_argument("--old-coppice", type=Path,
-                        help="adds the scenario old_up, with a `coppice` that reads its file once")
     options = parser.parse_args()
     tests = {test_idempotent: [options.rounds], test_durable: [options.rounds], test_mistakes: [],
              test_single_node: [], test_store_typo: [], test_last_host: [],
              test_service_manager: []}
-    if options.old_coppice:
-        tests[test_old_up] = [options.old_coppice.resolve()]
     return run_scenarios({
         test.__name__.removeprefix("test_"): functools.partial(test, options.build.resolve(), *more)
         for test, more in tests.items()}, options.only)

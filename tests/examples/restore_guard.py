@@ -5,11 +5,9 @@ import contextlib
 import os
 import re
 import signal
-import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -22,9 +20,6 @@ from shard_servers import Server, pgbouncer, postgresql_servers, store_table
 OPERATOR_RIGHTS = """
 GRANT SELECT, INSERT, UPDATE, DELETE ON coppice_records TO operator;
 GRANT SELECT, INSERT, UPDATE ON coppice_stores TO operator"""
-WRITE_DURING_CHECK = """
-SELECT 1, pg_advisory_xact_lock_shared(classid::int4, objid::int4) FROM pg_locks
-WHERE locktype = 'advisory' AND objsubid = 2 AND mode = 'ExclusiveLock'"""
 
 
 class Production(Site):
@@ -84,16 +79,6 @@ def production(build: Path, server: Server, shards: int = 1,
         site.coppice("store", "backup", "copy.db")
         site.write()
         yield site
-
-
-@contextlib.contextmanager
-def session(server: Server, url: str) -> Iterator[str]:
-    """An idle connection. Yields the backend's process id."""
-    with subprocess.Popen(server.programs.command("psql", "-XAtq", url), text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as psql:
-        assert psql.stdout
-        print("SELECT pg_backend_pid();", file=psql.stdin, flush=True)
-        yield psql.stdout.readline().strip()
 
 
 def forgotten_shard(build: Path, server: Server) -> None:
@@ -166,33 +151,6 @@ def paused_node(build: Path, server: Server) -> None:
         site.start_from_backup()
 
 
-def earlier_release(build: Path, server: Server) -> None:
-    """Such a node has the application name `coppice`, and its reads take no advisory lock."""
-    with production(build, server, pooler="application_name_add_host = 1") as site:
-        site.up.stop()
-        as_earlier, urls = "?application_name=coppice", [site.as_operator(site.shards[0])]
-        with session(server, site.shards[0] + as_earlier) as backend:
-            shows(site.refused(urls), f"backend {backend} .*0.6 or earlier", "--yes")
-            shows(site.restored(urls, "--yes"), f"backend {backend} ")
-            site.restored(urls, name="new")
-        with session(server, site.spare + as_earlier), session(server, site.shards[0]):
-            site.restored(urls)
-        with load([partial(server.query, site.urls[0] + as_earlier, "SELECT")], 0.2):
-            shows(site.refused(site.urls), "0.6 or earlier")
-        site.start_from_backup()
-
-
-def single_write(build: Path, server: Server) -> None:
-    """A node of 0.6 commits once during the check, and then cannot be seen."""
-    with production(build, server) as site, ThreadPoolExecutor(1) as pool:
-        site.up.stop()
-        refusal = pool.submit(site.refused, site.urls, "--yes")
-        eventually(lambda: require(server.query(site.shards[0], WRITE_DURING_CHECK), "no check"))
-        shows(refusal.result(), "is sending requests")
-        site.start()
-        site.write()
-
-
 def exhausted_pool(build: Path, server: Server) -> None:
     """The check itself keeps the node away from the server."""
     with production(build, server, pooler="default_pool_size = 1") as site:
@@ -229,8 +187,8 @@ def cancelled_move(build: Path, server: Server) -> None:
 
 
 CASES: list[Callable[[Path, Server], None]] = [
-    forgotten_shard, idle_and_busy_nodes, other_stores, lost_home, paused_node, earlier_release,
-    single_write, exhausted_pool, stalled_commit, cancelled_move]
+    forgotten_shard, idle_and_busy_nodes, other_stores, lost_home, paused_node, exhausted_pool,
+    stalled_commit, cancelled_move]
 
 
 def main() -> int:

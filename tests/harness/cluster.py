@@ -207,6 +207,7 @@ class Cluster(Fixture):
         os.environ["COPPICE_RUNTIME_DIR"] = str(self.folder / "run")
         self.store = self.add_process("store")
         self.store_file = self.folder / "test.db"
+        self.command = Path("coppice")  # that of the running store process
         ports = free_ports(9)
         self.nodes = [Node(name, self.add_process(name), *ports[i::3])
                       for i, name in enumerate(("alpha", "beta", "gamma"))]
@@ -218,6 +219,7 @@ class Cluster(Fixture):
         (self.folder / "cluster.toml").write_text("\n".join(lines) + "\n")
 
     def start_store(self, coppice: Path) -> None:
+        self.command = coppice
         self.store.start(coppice, "store", "serve", "cluster.toml")
 
     def start_node(self, node: Node, program: Path, *arguments: str) -> None:

@@ -13,13 +13,12 @@ from cluster import Failure, require
 from release import Release
 from support import CHART, require_refusal, run, wait_until
 
-RELEASED_CHART = "/run/tools/chart-0.5"  # see tools.sh
 COMMON = (f"image={images.GOOD},program={images.PROGRAM},store.url=postgresql://database/shop,"
           "nodes.max=12,nodeSelector.machine=none,check.enabled=false")
 
 
-def install(shop: Release, settings: str, chart: str = CHART) -> None:
-    shop.helm("install", "shop", chart, "--set", f"{COMMON},{settings}")
+def install(shop: Release, settings: str) -> None:
+    shop.helm("install", "shop", CHART, "--set", f"{COMMON},{settings}")
 
 
 def scale(shop: Release, count: int) -> None:
@@ -73,27 +72,9 @@ def autoscaled(shop: Release) -> None:
     shop.uninstall()
 
 
-def released_chart(shop: Release) -> None:
-    """The upgrade from the chart of 0.5, and a rollback across it, keep the number of pods."""
-    install(shop, "autoscaling.cpu=70", RELEASED_CHART)
-    scale(shop, 10)
-    shop.helm("upgrade", "shop", RELEASED_CHART, "--reuse-values")
-    follow_instructions(lambda: shop.upgrade(f"image={images.NEXT}", check=False))
-    require_state(shop, 10, images.NEXT)
-    scale(shop, 7)
-    shop.helm("rollback", "shop", "1")
-    require_state(shop, 7, images.GOOD)
-
-    # The old chart sets the field again, so the first handover must not count any longer.
-    shop.helm("upgrade", "shop", RELEASED_CHART, "--reuse-values")
-    follow_instructions(lambda: shop.upgrade(f"image={images.NEXT}", check=False))
-    require_state(shop, 7, images.NEXT)
-    shop.uninstall()
-
-
 def switch_scaling(shop: Release) -> None:
     """A fixed number needs no handover. Autoscaling can be turned on, off, and on by a rollback."""
-    install(shop, "replicas=5", RELEASED_CHART)
+    install(shop, "replicas=5")
     shop.upgrade(f"image={images.NEXT}", check=False)
     require_state(shop, 5, images.NEXT)
     require_refusal(lambda: shop.hand_over("--history-namespace=default"), "no Secret")
@@ -112,7 +93,7 @@ def switch_scaling(shop: Release) -> None:
 
 def external_scaler(shop: Release) -> None:
     """Upgrades and rollbacks keep a number that another tool has set."""
-    install(shop, "replicas=3", RELEASED_CHART)
+    install(shop, "replicas=3")
     scale(shop, 10)
     follow_instructions(lambda: shop.upgrade("autoscaling.external=true", check=False))
     shop.upgrade(f"image={images.NEXT}", check=False)
@@ -125,7 +106,7 @@ def external_scaler(shop: Release) -> None:
 def newer_helm(shop: Release) -> None:
     """Helm 4 keeps the pods when it moves a release of Helm 3 to server-side apply."""
     shop.helm_program = "helm3"
-    install(shop, "replicas=5", RELEASED_CHART)
+    install(shop, "replicas=5")
     shop.helm_program = "helm"
     settings = f"replicas=2,autoscaling.cpu=70,image={images.NEXT}"
     follow_instructions(lambda: shop.upgrade(settings, "--server-side=true", check=False))
@@ -137,34 +118,33 @@ def newer_helm(shop: Release) -> None:
 
 def rendered(shop: Release) -> None:
     """The handover also serves tools that apply the output of `helm template`."""
-    def apply(chart: str, settings: str, option: str) -> None:
-        text = shop.helm("template", "shop", chart, "--set", f"{COMMON},{settings}",
+    def apply(settings: str, option: str) -> None:
+        text = shop.helm("template", "shop", CHART, "--set", f"{COMMON},{settings}",
                          "--show-only", "templates/statefulset.yaml")
         shop.kubectl("apply", option, "--filename=-", stdin=text)
 
     for option in ("--server-side=false", "--server-side=true"):
-        apply(RELEASED_CHART, "autoscaling.cpu=70", option)
+        apply("replicas=3", option)
         shop.hand_over()
-        apply(CHART, f"autoscaling.cpu=70,image={images.NEXT}", option)
+        apply(f"autoscaling.cpu=70,image={images.NEXT}", option)
         require_state(shop, 3, images.NEXT)
         shop.kubectl("delete", "statefulset/shop", "--cascade=foreground")
 
 
 def keep_secrets(shop: Release) -> None:
-    """Generated Secrets survive when they become the operator's own, whichever chart made them."""
+    """Generated Secrets survive when they become the operator's own."""
     names = [f"shop-{suffix}" for suffix in ("authorities", "store", "tls", "token")]
     changes = ["tls.existingSecret=shop-tls", "token.existingSecret=shop-token",
                "store.password=,store.existingSecret=shop-store"]
     mounted = "store.password=,volumes[0].name=own,volumes[0].secret.secretName=shop-store"
-    for chart in (RELEASED_CHART, CHART):
-        install(shop, "store.password=sesame", chart)
-        before = list(map(shop.secret, names))
-        for change in (*changes, mounted):
-            require_refusal(lambda: shop.upgrade(change, check=False), "would delete")
-        follow_instructions(lambda: shop.upgrade(",".join(changes), check=False))
-        require(list(map(shop.secret, names)) == before, "the upgrade has changed a Secret")
-        shop.upgrade("tls.existingSecret=,token.existingSecret=", check=False)
-        shop.upgrade(",".join(changes), check=False)
-        shop.uninstall()
-        require(list(map(shop.secret, names)) == before, "a kept Secret has changed")
-        shop.kubectl("delete", "secret", *names)
+    install(shop, "store.password=sesame")
+    before = list(map(shop.secret, names))
+    for change in (*changes, mounted):
+        require_refusal(lambda: shop.upgrade(change, check=False), "would delete")
+    follow_instructions(lambda: shop.upgrade(",".join(changes), check=False))
+    require(list(map(shop.secret, names)) == before, "the upgrade has changed a Secret")
+    shop.upgrade("tls.existingSecret=,token.existingSecret=", check=False)
+    shop.upgrade(",".join(changes), check=False)
+    shop.uninstall()
+    require(list(map(shop.secret, names)) == before, "a kept Secret has changed")
+    shop.kubectl("delete", "secret", *names)

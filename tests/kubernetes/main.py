@@ -41,7 +41,6 @@ SHARED_STEPS: dict[str, Step] = {
 HELM_STEPS: dict[str, Step] = {
     "rollback": upgrade_steps.rollback,
     "autoscaled": helm_steps.autoscaled,
-    "released-chart": helm_steps.released_chart,
     "switch-scaling": helm_steps.switch_scaling,
     "external-scaler": helm_steps.external_scaler,
     "keep-secrets": helm_steps.keep_secrets,

@@ -1,7 +1,7 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
 # tools.sh DIRECTORY: unpacks the test cluster's programs into DIRECTORY, and installs nothing.
-# Exits with 77 if a package manager or the commit of release 0.5 is missing.
+# Exits with 77 if a package manager is missing.
 set -euo pipefail
 tools=${1:?usage: tools.sh DIRECTORY}
 root=$(dirname "$0")/../..
@@ -15,10 +15,6 @@ from_conda() {  # from_conda FOLDER PACKAGE...
   micromamba create --yes --quiet --prefix "$tools/$1" --override-channels -c conda-forge "${@:2}"
   touch "$tools/$1/complete"
 }
-
-released=e50c3cf9:docs/operating/kubernetes/chart
-git -C "$root" cat-file -e $released || { echo "skipped: the history lacks release 0.5" && exit 77; }
-git -C "$root" archive --prefix chart-0.5/ $released | tar -x -C "$tools"
 
 require apt-get
 from_conda conda kubernetes-{server,node,client}=1.34 kubernetes-helm=4 coredns

@@ -2,9 +2,6 @@
 """Large, slow and bursty traffic with default options. Each case has its own node.
 
 Usage: delivery.py BUILD_DIRECTORY
-       delivery.py WORK_DIRECTORY RELEASE_COMMIT    as tests/upgrade/run.sh calls it
-
-All cases must succeed with this tree. With a release, it also reports that one's results.
 """
 import contextlib
 import signal
@@ -125,20 +122,13 @@ def failures_of(program: Path) -> list[str]:
     return [name for name, success in zip(CASES, at_once(succeeds, list(CASES))) if not success]
 
 
-def check(current: Path, release: Path | None) -> None:
-    failed = failures_of(current)
-    if release:
-        failed_before = failures_of(release)
-        print(f"{release.name} fails: {', '.join(failed_before) or 'nothing'}")
-        broken = [name for name in failed if name not in failed_before]
-        require(not broken, f"these work with {release.name}, but not now: {', '.join(broken)}")
+def check(program: Path) -> None:
+    failed = failures_of(program)
     require(not failed, f"these fail: {', '.join(failed)}")
 
 
-def main(folder: str, commit: str = "", scenario: str | None = None) -> int:
-    current = Path(folder, "traffic-current" if commit else PROGRAM)
-    release = Path(folder, f"traffic-{commit}") if commit else None
-    return run_scenarios({"traffic-delivery": lambda: check(current, release)}, scenario)
+def main(build: str) -> int:
+    return run_scenarios({"traffic-delivery": lambda: check(Path(build, PROGRAM))}, None)
 
 
 if __name__ == "__main__":

@@ -1,171 +1,35 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The service that upgrade.py drives. It must compile against commit 6398330 and the current tree.
-// With APPENDED_FIELD defined, its state and its messages have one more field, `bonus`.
-#include <coppice/runtime/groups/durable.hpp>
-#include <coppice/runtime/groups/queue.hpp>
-#include <coppice/runtime/groups/single.hpp>
-#include <coppice/runtime/http/door.hpp>
-#include <coppice/runtime/node/node.hpp>
-
-#if __has_include(<coppice/actors/failure_kind.hpp>)
-#include <coppice/actors/failure_kind.hpp>
-#define HAS_FAILURE_KINDS
+// The service of the upgrade tests, which stores every kind of data. It compiles against each
+// release, whose minor version is in the macro RELEASE.
+#include "ledger.hpp"
+#if RELEASE >= 3
+#include "payments.hpp"
 #endif
-
-#include <cstdint>
-#include <filesystem>
-#include <string>
-#include <string_view>
-#include <utility>
-#include <vector>
-
-using namespace std::chrono_literals;
-namespace http = coppice::http;
-
-/// Lists every applied message, so that a lost, repeated or reordered one is visible.
-struct history {
-  std::vector<std::int64_t> ids{};
-#ifdef APPENDED_FIELD
-  std::int64_t bonus = 0;
+#if RELEASE >= 4
+#include "meters.hpp"
 #endif
-};
-
-/// A message with a key.
-struct entry {
-  static constexpr std::string_view name = "upgrade.entry";
-  std::string account{}, mode{};
-  std::int64_t id = 0;
-#ifdef APPENDED_FIELD
-  std::int64_t bonus = 0;
+#if RELEASE >= 5
+#include "workflow.hpp"
 #endif
-  static constexpr auto key = &entry::account;
-  using reply = coppice::done;
-};
-
-/// A message without a key.
-struct note {
-  static constexpr std::string_view name = "upgrade.note";
-  std::string mode{};
-  std::int64_t id = 0;
-#ifdef APPENDED_FIELD
-  std::int64_t bonus = 0;
-#endif
-  using reply = coppice::done;
-};
-
-struct listing {
-  std::string text;  ///< the bonus, then the ids
-};
-struct list_history {
-  static constexpr std::string_view name = "upgrade.list_history";
-  std::string account;
-  static constexpr auto key = &list_history::account;
-  using reply = listing;
-};
-struct erase_history {
-  static constexpr std::string_view name = "upgrade.erase_history";
-  std::string account;
-  static constexpr auto key = &erase_history::account;
-  using reply = coppice::done;
-};
-
-/// While the working directory contains a file named `outage`, a message of mode `defer` awaits a
-/// retry and a message of mode `reject` becomes a dead letter.
-template <class Message>
-class ledger : public coppice::durable<history, Message, list_history, erase_history> {
- public:
-  coppice::result<coppice::done> on(const Message& message) {
-    if (message.mode != "apply" && std::filesystem::exists("outage")) {
-      if (message.mode == "defer") return coppice::not_now("deferred by the test");
-#ifdef HAS_FAILURE_KINDS
-      return coppice::fail(coppice::failure_kind::conflict, "rejected by the test");
-#else
-      return coppice::fail("rejected by the test");
-#endif
-    }
-    this->change().ids.push_back(message.id);
-#ifdef APPENDED_FIELD
-    this->change().bonus += message.bonus;
-#endif
-    return coppice::done{};
-  }
-  listing on(const list_history&) {
-#ifdef APPENDED_FIELD
-    std::string text = std::to_string(this->state().bonus);
-#else
-    std::string text = "0";
-#endif
-    for (const std::int64_t id : this->state().ids) (text += ' ') += std::to_string(id);
-    return {std::move(text)};
-  }
-  coppice::done on(const erase_history&) {
-    this->erase();
-    return {};
-  }
-};
-
-struct targets {
-  coppice::ref<entry, list_history, erase_history> accounts;
-  coppice::ref<note, list_history> journal;
-  coppice::ref<entry> entries{};
-  coppice::ref<note> notes{}, backlog{};
-};
-
-/// Turns one HTTP request into one request to the group or queue that the path names.
-class gateway : public coppice::actor<http::request> {
- public:
-  explicit gateway(targets to) : to_(std::move(to)) {}
-
-  void on(const http::request& r, coppice::reply_slot<http::response> slot) {
-    const std::string& key = r.query.at("key");
-    if (r.method == "GET") {
-      if (r.path == "/journal") return forward(to_.journal, list_history{key}, std::move(slot));
-      return forward(to_.accounts, list_history{key}, std::move(slot));
-    }
-    if (r.path == "/erase") return forward(to_.accounts, erase_history{key}, std::move(slot));
-    if (r.path == "/accounts") return forward(to_.accounts, filled(entry{key}, r), std::move(slot));
-    if (r.path == "/entries") return forward(to_.entries, filled(entry{key}, r), std::move(slot));
-    if (r.path == "/journal") return forward(to_.journal, filled(note{}, r), std::move(slot));
-    forward(r.path == "/notes" ? to_.notes : to_.backlog, filled(note{}, r), std::move(slot));
-  }
-
- private:
-  template <class Message>
-  static Message filled(Message message, const http::request& r) {
-    message.mode = r.query.at("mode");
-    message.id = std::stoll(r.query.at("id"));
-#ifdef APPENDED_FIELD
-    message.bonus = std::stoll(r.query.at("bonus"));
-#endif
-    return message;
-  }
-
-  static std::string body_of(const coppice::done&) { return {}; }
-  static std::string body_of(const listing& reply) { return reply.text; }
-
-  template <class Ref, class Request>
-  void forward(const Ref& to, Request request, coppice::reply_slot<http::response> slot) {
-    ask(to, std::move(request), 60s)
-        .then([slot =
-                   std::move(slot)](const coppice::result<typename Request::reply>& reply) mutable {
-          slot.answer(reply ? http::response{.body = body_of(*reply)}
-                            : http::refusal(500, reply.error().message()));
-        });
-  }
-
-  targets to_;
-};
 
 int main(int argc, char** argv) {
-  coppice::program service{"upgrade", "The service of the upgrade test."};
-  http::door_options door{.deadline = 90s};
-  service.option("--door", door.address, "the HTTP listener's address");
-  return service.run(argc, argv, [&door](coppice::children& top) {
-    const coppice::backoff retry{50ms, 500ms, 5};
-    targets to{top.keyed<ledger<entry>>("accounts"), top.single<ledger<note>>("journal")};
-    to.entries = top.queue<entry>({.id = "entries", .retry = retry}, to.accounts);
-    to.notes = top.queue<note>({.id = "notes", .retry = retry}, to.journal);
-    to.backlog = top.queue<note>({.id = "backlog", .retry = retry}, to.journal);
-    top.add<http::door>({.id = "door", .backoff = {}}, door, top.add<gateway>("gateway", to));
+  using namespace upgrade;
+  coppice::program service{"upgrade", "The service of the upgrade tests."};
+  http::door_options listener{.deadline = 90s};
+  service.option("--door", listener.address, "the HTTP listener's address");
+  return service.run(argc, argv, [&listener](coppice::children& top) {
+    coppice::ref<http::request> router;
+#if RELEASE >= 3
+    http::routes api;
+    payments::add(top, api);
+#if RELEASE >= 4
+    meters::add(top, api);
+#endif
+#if RELEASE >= 5
+    workflow::add(top, api);
+#endif
+    router = top.add<http::router>("api", api);
+#endif
+    top.add<http::door>({.id = "listener", .backoff = {}}, listener, ledger::add(top, router));
   });
 }

@@ -1,13 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The service that workflow.py drives. It must compile against commit e50c3cf9 and the current
-// tree. While the working directory contains a file named `outage`, the beginning of an account's
-// key decides where its work is held up.
-#include <coppice/coppice.hpp>
-#include <coppice/runtime/queue/activity.hpp>
+// Activities, for workflow.py. During an outage, the beginning of an account's key decides where
+// its work is held up.
+#pragma once
 
-#include <unistd.h>
-
-#include <filesystem>
 #include <fstream>
 #include <map>
 #include <string>
@@ -15,14 +10,15 @@
 #include <utility>
 #include <vector>
 
-using namespace std::chrono_literals;
-namespace http = coppice::http;
+#include "common.hpp"
+
+namespace upgrade::workflow {
 
 struct receipt {
   std::string text;
 };
 struct charge {
-  static constexpr std::string_view name = "upgrade.charge";
+  static constexpr std::string_view name = "workflow.charge";
   std::string account;
   int number = 0;
   std::string request{};
@@ -31,8 +27,6 @@ struct charge {
 };
 struct check_outage {};
 
-static bool is_outage() { return std::filesystem::exists("outage"); }
-
 /// The worker. It appends a line to the file `attempts` for each attempt.
 class cashier : public coppice::actor<charge, check_outage> {
  public:
@@ -40,7 +34,7 @@ class cashier : public coppice::actor<charge, check_outage> {
 
   void on(const charge& job, coppice::reply_slot<receipt> slot) {
     std::ofstream{"attempts", std::ios::app} << job.account << ' ' << job.number << ' '
-                                             << job.request << ' ' << ::getpid() << '\n';
+                                             << job.request << '\n';
     const auto is_held = [&job](std::string_view kind) {
       return job.account.starts_with(kind) && is_outage();
     };
@@ -71,14 +65,14 @@ struct account_state {
   std::map<std::string, std::vector<int>> credits{};  ///< by sender
 };
 struct get_account {
-  static constexpr std::string_view name = "upgrade.get_account";
+  static constexpr std::string_view name = "workflow.get_account";
   std::string id;
   static constexpr auto key = &get_account::id;
   using reply = account_state;
 };
 /// Starts a charge, and delivers a credit to each of `payees`, in one commit.
 struct pay {
-  static constexpr std::string_view name = "upgrade.pay";
+  static constexpr std::string_view name = "workflow.pay";
   std::string id;
   int number = 0;
   std::vector<std::string> payees;
@@ -86,7 +80,7 @@ struct pay {
   using reply = coppice::done;
 };
 struct credit {
-  static constexpr std::string_view name = "upgrade.credit";
+  static constexpr std::string_view name = "workflow.credit";
   std::string id, sender;
   int number = 0;
   static constexpr auto key = &credit::id;
@@ -122,19 +116,16 @@ class account : public coppice::durable<account_state, get_account, pay, credit,
   }
 };
 
-int main(int argc, char** argv) {
-  coppice::program service{"workflow", "The service of the upgrade test for activities."};
-  http::door_options listener{.deadline = 90s};
-  service.option("--door", listener.address, "the HTTP listener's address");
-  return service.run(argc, argv, [&listener](coppice::children& top) {
-    const coppice::backoff patiently{500ms, 3s, 10'000}, twice{10ms, 10ms, 2};
-    const auto worker = top.add<cashier>("cashier");
-    top.activity<charge>({.id = "charges", .retry = patiently, .attempt_timeout = 10min}, worker);
-    top.activity<charge>({.id = "brief-charges", .retry = twice}, worker);
-    const auto accounts = top.keyed<account>({.id = "accounts", .inbox = {.retry = patiently}});
-    http::routes api;
-    api.post<pay>("/accounts/{id}/payments", accounts);
-    api.get<get_account>("/accounts/{id}", accounts);
-    top.add<http::door>({.id = "door", .backoff = {}}, listener, top.add<http::router>("api", api));
-  });
+inline void add(coppice::children& top, http::routes& api) {
+  const coppice::backoff patiently{500ms, 3s, 10'000}, twice{10ms, 10ms, 2};
+  const auto worker = top.add<cashier>("cashier");
+  top.activity<charge>(
+      {.id = "charges", .retry = patiently, .attempt_timeout = 10min, .time_to_live = ten_years},
+      worker);
+  top.activity<charge>({.id = "brief-charges", .retry = twice, .time_to_live = ten_years}, worker);
+  const auto orders = top.keyed<account>({.id = "orders", .inbox = {.retry = patiently}});
+  api.post<pay>("/api/orders/{id}/payments", orders);
+  api.get<get_account>("/api/orders/{id}", orders);
 }
+
+}  // namespace upgrade::workflow

@@ -1,21 +1,17 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The service that outbox.py drives. It must compile against commit 9174f75 and the current tree.
-#include <coppice/runtime/http/routes.hpp>
-#include <coppice/runtime/node/node.hpp>
-#include <coppice/runtime/queue/reminder.hpp>
-#include <coppice/runtime/queue/topic.hpp>
-#include <coppice/runtime/single/single.hpp>
+// The outbox, reminders, a topic, idempotency keys and a lease, for payments.py.
+#pragma once
 
 #include <cstdint>
-#include <filesystem>
 #include <map>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
 
-using namespace std::chrono_literals;
-namespace http = coppice::http;
+#include "common.hpp"
+
+namespace upgrade::payments {
 
 /// How often each payment has arrived, by route and payment: `deliver 7`.
 struct account_state {
@@ -23,7 +19,7 @@ struct account_state {
   int payments = 0, ticks = 0;
 };
 struct get_account {
-  static constexpr std::string_view name = "upgrade.get_account";
+  static constexpr std::string_view name = "payments.get_account";
   std::string id;
   static constexpr auto key = &get_account::id;
   using reply = account_state;
@@ -33,7 +29,7 @@ struct receipt {
 };
 /// Reaches `to` by `deliver` and through a topic, and the payer by a reminder.
 struct pay {
-  static constexpr std::string_view name = "upgrade.pay";
+  static constexpr std::string_view name = "payments.pay";
   std::string id, request, to;
   std::unordered_map<std::string, std::string> tags;
   static constexpr auto key = &pay::id;
@@ -41,30 +37,30 @@ struct pay {
   using reply = receipt;
 };
 struct arrival {
-  static constexpr std::string_view name = "upgrade.arrival";
+  static constexpr std::string_view name = "payments.arrival";
   std::string id, what;
   static constexpr auto key = &arrival::id;
   using reply = coppice::done;
 };
 struct period_ended {
-  static constexpr std::string_view name = "upgrade.period_ended";
+  static constexpr std::string_view name = "payments.period_ended";
 };
 
-/// While the working directory contains a file named `outage`, arrivals await a retry.
+/// During an outage, arrivals await a retry.
 class account : public coppice::durable<account_state, get_account, pay, arrival, period_ended> {
  public:
   explicit account(coppice::ref<arrival> topic) : topic_(std::move(topic)) {}
 
-  void started() { remind_every(*this, "tick", 1s, period_ended{}); }
   account_state on(const get_account&) { return state(); }
   receipt on(const pay& p) {
     deliver(*this, coppice::own_group<arrival>(*this), arrival{p.to, "deliver " + p.request});
     deliver(*this, topic_, arrival{p.to, "topic " + p.request});
     remind_after(*this, "r" + p.request, 500ms, arrival{p.id, "reminder " + p.request});
+    remind_every(*this, "tick", 1s, period_ended{});
     return {++change().payments, -1};
   }
   coppice::result<coppice::done> on(const arrival& a) {
-    if (std::filesystem::exists("outage")) return coppice::not_now("deferred by the test");
+    if (is_outage()) return coppice::not_now("deferred by the test");
     ++change().arrived[a.what];
     return coppice::done{};
   }
@@ -78,7 +74,7 @@ struct token {
   std::uint64_t term = 0;
 };
 struct get_token {
-  static constexpr std::string_view name = "upgrade.get_token";
+  static constexpr std::string_view name = "payments.get_token";
   static constexpr bool idempotent = true;
   using reply = token;
 };
@@ -87,20 +83,16 @@ class job : public coppice::single_actor<get_token> {
   token on(const get_token&) { return {term()}; }
 };
 
-int main(int argc, char** argv) {
-  coppice::program service{"outbox", "The service of the outbox upgrade test."};
-  http::door_options door{.deadline = 90s};
-  service.option("--door", door.address, "the HTTP listener's address");
-  return service.run(argc, argv, [&door](coppice::children& top) {
-    const coppice::backoff retry{200ms, 2s, 5};
-    const auto payments = top.topic<arrival>("payments");
-    const auto accounts = top.keyed<account>({.id = "accounts", .inbox = {.retry = retry}},
-                                             coppice::ref<arrival>{payments});
-    top.subscribe({.id = "credits", .retry = retry}, payments, accounts);
-    http::routes api;
-    api.post<pay>("/accounts/{id}/payments", accounts);
-    api.get<get_account>("/accounts/{id}", accounts);
-    api.get<get_token>("/token", top.single<job>("job"));
-    top.add<http::door>({.id = "door", .backoff = {}}, door, top.add<http::router>("api", api));
-  });
+inline void add(coppice::children& top, http::routes& api) {
+  const coppice::backoff retry{200ms, 2s, 5};
+  const auto topic = top.topic<arrival>("payments");
+  const auto wallets =
+      top.keyed<account>({.id = "wallets", .inbox = {.retry = retry}, .idempotency_ttl = ten_years},
+                         coppice::ref<arrival>{topic});
+  top.subscribe({.id = "credits", .retry = retry, .life = ten_years}, topic, wallets);
+  api.post<pay>("/api/wallets/{id}/payments", wallets);
+  api.get<get_account>("/api/wallets/{id}", wallets);
+  api.get<get_token>("/api/token", top.single<job>("job"));
 }
+
+}  // namespace upgrade::payments
