@@ -3,9 +3,6 @@
 
 /// @file
 /// Forwarding a request to another actor, and reading a request's deadline.
-///
-/// Programs of earlier releases may use these names themselves, so the headers of those releases
-/// must not include this one.
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/cell_of.hpp>

@@ -3,9 +3,6 @@
 
 /// @file
 /// Waiting for several replies.
-///
-/// Programs of earlier releases may use this name themselves, so the headers of those releases
-/// must not include this one.
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/cell_of.hpp>

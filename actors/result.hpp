@@ -104,7 +104,7 @@ class [[nodiscard]] error {
 
   /// True if the event was certainly not handled, so that asking again cannot do it twice. Of what
   /// was refused permanently (`invalid`, `not_found`, ...) it is false: asking again is no use.
-  /// It is also false of every error that a handler has returned, except `not_now`.
+  /// It is also false of every error that a handler has returned, except `retry_later`.
   bool not_executed() const noexcept {
     if (code_ == errc::later) return true;
     return execution_ != detail::execution::possible &&
@@ -136,9 +136,12 @@ struct detail::error_access {
 /// A handler's way to refuse: `return coppice::fail("no such article");`
 inline error fail(std::string what) { return error{errc::failed, std::move(what)}; }
 
-/// A handler's way to say that it has done nothing, and would like to be asked again: `return
-/// coppice::not_now("the bank is closed");`. A `children::guard` does so.
-inline error not_now(std::string why) { return error{errc::later, std::move(why)}; }
+/// A handler's reply that it has done nothing and wants the request again later. A guard retries
+/// the request. A queue delivers the message again, and does not count the attempt. The text
+/// is logged; see docs/concepts/monitoring.md#failed-work.
+///
+///     return coppice::retry_later("the bank is closed");
+inline error retry_later(std::string why) { return error{errc::later, std::move(why)}; }
 
 /// Thrown by `result::value()` on an error; inside a handler that is a crash with its cause.
 class bad_result : public std::exception {

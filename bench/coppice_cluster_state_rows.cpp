@@ -47,7 +47,7 @@ class echo : public actor<peek> {
   total on(const peek& p) { return {p.of}; }
 };
 
-const group_spec pages{.id = "pages", .role = "work", .most = 200'000};
+const group_options pages{.id = "pages", .role = "work", .capacity = 200'000};
 
 /// A cluster, and the process that has its store.
 struct ledger {

@@ -36,7 +36,7 @@ class counter : public actor<look> {
   found on(const look& l) { return {l.number}; }
 };
 
-const group_spec counters{.id = "counters", .role = "work"};
+const group_options counters{.id = "counters", .role = "work"};
 
 /// Has node processes, kills them and makes them anew: without threads of its own it may fork.
 class nursery {

@@ -5,8 +5,8 @@
 #include "coppice_http_rows.hpp"
 #include "coppice_served.hpp"
 
-#include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/fetch.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
@@ -104,10 +104,10 @@ class greeter : public actor<http::request> {
 void serve_door(const tell& where) {
   coppice::system home;
   supervised_tree tree{home, "site", [&where](children& top) {
-                         http::door_options at;
+                         http::listener_options at;
                          at.address = "127.0.0.1:0";
                          const auto door =
-                             top.add<http::door>("door", at, top.add<greeter>("greeter"));
+                             top.add<http::listener>("door", at, top.add<greeter>("greeter"));
                          top.add<porter>("porter", door, &where);
                        }};
   std::this_thread::sleep_for(1h);
@@ -160,8 +160,8 @@ void serve_api(const tell& where, bool routed) {
         const auto offers = top.add<auctioneer>("auctioneer");
         http::routes api;
         api.post<make_offer>("/auctions/{id}/bids", offers);
-        const auto door = top.add<http::door>(
-            "door", http::door_options{.address = "127.0.0.1:0"},
+        const auto door = top.add<http::listener>(
+            "door", http::listener_options{.address = "127.0.0.1:0"},
             routed ? top.add<http::router>("api", api) : top.add<hand_written_api>("api", offers));
         top.add<porter>("porter", door, &where);
       }};

@@ -69,8 +69,8 @@ class monitored_service {
     options.data = folder_.file();
     node here{options, [&where](children& top) {
                 const auto api = top.add<tally_api>("api", top.keyed<tally_keeper>("tallies"));
-                const http::door_options at{.address = "127.0.0.1:0"};
-                top.add<porter>("porter", top.add<http::door>("door", at, api), &where);
+                const http::listener_options at{.address = "127.0.0.1:0"};
+                top.add<porter>("porter", top.add<http::listener>("door", at, api), &where);
               }};
     here.start().value();
     std::this_thread::sleep_for(1h);

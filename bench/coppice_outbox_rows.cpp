@@ -393,7 +393,8 @@ void topic_through(std::chrono::seconds) {
     const ref<notice> notices = top.topic<notice>(receiver_id);
     for (std::uint64_t i = 0; i < subscriptions; ++i) {
       const auto consumer = top.add<subscriber>("subscriber-" + std::to_string(i), all);
-      top.subscribe({.id = "subscription-" + std::to_string(i), .in_hand = 512}, notices, consumer);
+      top.subscribe({.id = "subscription-" + std::to_string(i), .max_in_flight = 512}, notices,
+                    consumer);
     }
   };
   const auto make = [](std::uint64_t caller, std::uint64_t) { return notice{caller}; };

@@ -5,8 +5,8 @@
 #include "coppice_load.hpp"
 
 #include <coppice/runtime/durable/durable.hpp>
-#include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/fetch.hpp>
+#include <coppice/runtime/http/listener.hpp>
 
 #include <sys/resource.h>
 
@@ -127,11 +127,11 @@ void measure(const overload_spec& spec, const receiver_builder& build) {
 
 void add_each_kind(children& top, execution_log* executions, receiver_set& all) {
   all.add("durable_key", {top.keyed<durable_handler>("accounts", executions)});
-  all.add("pool", {top.replicas<serial_handler>({.id = "pool", .copies = concurrency, .in_hand = 1},
-                                                executions)});
+  all.add("pool", {top.replicas<serial_handler>(
+                      {.id = "pool", .replicas = concurrency, .max_in_flight = 1}, executions)});
   all.add("mailbox", {top.add<serial_handler>("mailbox", executions)});
   const job_ref target = top.add<concurrent_handler>("target", executions);
-  all.add("guard", {top.guard({.id = "guard", .in_hand = concurrency}, target)});
+  all.add("guard", {top.guard({.id = "guard", .max_in_flight = concurrency}, target)});
 }
 
 void measure_side_by_side(const overload_spec& spec) { measure(spec, &add_each_kind); }
@@ -191,11 +191,11 @@ class job_endpoint : public actor<interleaved<http::request>> {
 /// Sends each job to a `job_endpoint` over HTTP.
 class job_client : public actor<job, critical_job> {
  public:
-  job_client(ref<http::look_at_door> listener, ref<http::fetch> web)
+  job_client(ref<http::get_listener_state> listener, ref<http::fetch> web)
       : listener_(std::move(listener)), web_(std::move(web)) {}
 
   task<> started() {
-    auto asking = ask(listener_, http::look_at_door{}, 5s);
+    auto asking = ask(listener_, http::get_listener_state{}, 5s);
     const auto state = co_await asking;
     url_ = "http://" + state.value().address + "/";
   }
@@ -213,7 +213,7 @@ class job_client : public actor<job, critical_job> {
   }
 
  private:
-  ref<http::look_at_door> listener_;
+  ref<http::get_listener_state> listener_;
   ref<http::fetch> web_;
   std::string url_;
 };
@@ -231,8 +231,8 @@ void measure_over_http(const overload_spec& spec) {
   measure(spec, [](children& top, execution_log* executions, receiver_set& all) {
     const job_ref accounts = top.keyed<durable_handler>("accounts", executions);
     const auto listener =
-        top.add<http::door>("listener", http::door_options{.address = "127.0.0.1:0"},
-                            ref<http::request>{top.add<job_endpoint>("endpoint", accounts)});
+        top.add<http::listener>("listener", http::listener_options{.address = "127.0.0.1:0"},
+                                ref<http::request>{top.add<job_endpoint>("endpoint", accounts)});
     const auto web = top.add<http::client>(
         "web",
         http::client_options{.connections = client_connections, .per_host = client_connections});

@@ -48,11 +48,13 @@ step_response measure_step(workload work) {
   job_ref fixed, growing;
   loaded_node service{[&](children& top, execution_log* executions) {
     // A closed loop would make the growing pool grow, so capacity is measured on a fixed one.
-    fixed = top.replicas<serial_handler>({.id = "fixed", .copies = initial_replicas, .in_hand = 1},
-                                         executions);
-    growing = top.replicas<logged_replica>(
-        {.id = "growing", .copies = initial_replicas, .in_hand = 1, .max_copies = max_replicas},
-        executions, &starts);
+    fixed = top.replicas<serial_handler>(
+        {.id = "fixed", .replicas = initial_replicas, .max_in_flight = 1}, executions);
+    growing = top.replicas<logged_replica>({.id = "growing",
+                                            .replicas = initial_replicas,
+                                            .max_in_flight = 1,
+                                            .max_replicas = max_replicas},
+                                           executions, &starts);
   }};
   // Refs must not outlive their node.
   const std::vector<destination> to_fixed = {{std::move(fixed), work}};

@@ -131,7 +131,7 @@ class asking_pair {
   }
 
  private:
-  inline static const coppice::group_spec spec{.id = "echo", .role = "work"};
+  inline static const coppice::group_options spec{.id = "echo", .role = "work"};
 
   const way how_;
   cluster_on_loopback cluster_;

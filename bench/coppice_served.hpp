@@ -4,7 +4,7 @@
 #include "coppice_nodes.hpp"
 #include "process.hpp"
 
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 
 #include <array>
 #include <chrono>
@@ -19,15 +19,16 @@ using tell = std::function<void(const std::string& address)>;
 /// Tells where the door listens.
 class porter : public actor<> {
  public:
-  porter(ref<http::look_at_door> door, const tell* where) : door_(std::move(door)), where_(where) {}
+  porter(ref<http::get_listener_state> door, const tell* where)
+      : door_(std::move(door)), where_(where) {}
   task<> started() {
-    auto looking = ask(door_, http::look_at_door{}, 5s);
+    auto looking = ask(door_, http::get_listener_state{}, 5s);
     const auto seen = co_await looking;
     (*where_)(seen.value().address);
   }
 
  private:
-  ref<http::look_at_door> door_;
+  ref<http::get_listener_state> door_;
   const tell* where_;
 };
 

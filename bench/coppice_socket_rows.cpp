@@ -83,10 +83,11 @@ void serve_routes(const tell& where) {
       home, "bench", [&](children& top) {
         http::routes api{{.streams = 2 * idle_sockets}};
         api.socket<echo>("/", top.add<echoer>("echo"));
-        const http::door_options options{"127.0.0.1:0", std::size_t{2} * idle_sockets};
-        top.add<porter>("porter",
-                        top.add<http::door>("listener", options, top.add<http::router>("api", api)),
-                        &where);
+        const http::listener_options options{"127.0.0.1:0", std::size_t{2} * idle_sockets};
+        top.add<porter>(
+            "porter",
+            top.add<http::listener>("listener", options, top.add<http::router>("api", api)),
+            &where);
       }};
   for (;;) std::this_thread::sleep_for(std::chrono::hours{1});
 }

@@ -108,7 +108,8 @@ void measure_queue(const char* row, bool through) {
       file_engine(ours.file()), [through](children& all, std::atomic<std::uint64_t>* count) {
         static std::atomic<std::uint64_t> puts;
         const ref<order> to = through ? ref<order>{all.add<clerk>("clerk", count)} : ref<order>{};
-        const auto orders = all.queue({.id = "orders", .in_hand = 512, .most = 100'000'000}, to);
+        const auto orders =
+            all.queue({.id = "orders", .max_in_flight = 512, .capacity = 100'000'000}, to);
         for (std::uint64_t i = 0; i < callers; ++i)
           all.add<caller<order>>(child_id(i), orders, i, through ? &puts : count);
       });

@@ -13,10 +13,10 @@
 
 #include "service_workload.hpp"
 
-#include <coppice/runtime/groups/durable.hpp>
-#include <coppice/runtime/groups/queue.hpp>
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/queue/queue.hpp>
 
 #include <atomic>
 #include <chrono>
@@ -280,7 +280,7 @@ class router : public coppice::actor<http::request, poll_backlog, poll_consumed>
 
 int main(int argc, char** argv) {
   coppice::program service{"counters", "Durable counters and a queue behind HTTP."};
-  http::door_options listener;
+  http::listener_options listener;
   listener.deadline = 10min;
   service.option("--listen", listener.address, "the address of the HTTP listener");
   backlog_progress backlog;
@@ -288,9 +288,9 @@ int main(int argc, char** argv) {
     const auto counters = top.keyed<counter>("counters");
     const auto jobs = top.queue({.id = "jobs"}, coppice::ref<job>{counters});
     const auto large_jobs =
-        top.queue({.id = "large_jobs", .each = 10min},
+        top.queue({.id = "large_jobs", .attempt_timeout = 10min},
                   coppice::ref<large_job>{top.add<backlog_consumer>("consumer", &backlog)});
-    top.add<http::door>("listener", listener,
-                        top.add<router>("router", counters, jobs, large_jobs, &backlog));
+    top.add<http::listener>("listener", listener,
+                            top.add<router>("router", counters, jobs, large_jobs, &backlog));
   });
 }

@@ -119,7 +119,7 @@ double our_producing(const queue_config& to) {
 
 double our_consuming(const queue_config& to) {
   const auto build = [](children& all, std::atomic<std::uint64_t>* handled) {
-    all.queue({.id = "orders", .in_hand = window}, all.add<handler>("handler", handled));
+    all.queue({.id = "orders", .max_in_flight = window}, all.add<handler>("handler", handled));
   };
   return while_they_ask(engine_for(to), build, [](const std::atomic<std::uint64_t>& handled) {
     return backlog_rate(handled, [] { std::this_thread::sleep_for(2ms); });

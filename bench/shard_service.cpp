@@ -6,7 +6,7 @@
 // GET /                       the running callers, and the accepted and applied operations
 
 #include <coppice/runtime/durable/durable.hpp>
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/queue.hpp>
@@ -136,9 +136,9 @@ class callers : public coppice::actor<http::request> {
 
 int main(int argc, char** argv) {
   coppice::program service{"accounts", "Increments, queued messages and transfers."};
-  http::door_options listener;
+  http::listener_options listener;
   std::uint64_t seed = 1;
-  service.option("--door", listener.address, "the address of the HTTP listener");
+  service.option("--listen", listener.address, "the address of the HTTP listener");
   service.option("--seed", seed, "for the choice of accounts");
   std::atomic<std::uint64_t> applied{0};
   return service.run(argc, argv, [&](coppice::children& top) {
@@ -147,7 +147,7 @@ int main(int argc, char** argv) {
         top.add<tally>({.id = "tally", .capacity = 60'000}, &applied));
     const auto queue =
         top.queue({.id = "jobs", .max_in_flight = max_in_flight}, ref<credit>{accounts});
-    top.add<http::door>("listener", listener,
-                        top.add<callers>("callers", accounts, queue, &applied, seed));
+    top.add<http::listener>("listener", listener,
+                            top.add<callers>("callers", accounts, queue, &applied, seed));
   });
 }

@@ -3,9 +3,6 @@
 
 /// @file
 /// The key of a keyed actor. The last segment of its `path()` is escaped, and may be shortened.
-///
-/// Programs of earlier releases may use this name themselves, so the headers of those releases must
-/// not include this one.
 
 #include <coppice/actors/actor.hpp>
 

@@ -3,8 +3,7 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/supervision/decision.hpp>
-#include <coppice/supervision/detail/options.hpp>
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <chrono>
 #include <concepts>
@@ -160,7 +159,7 @@ struct get_childspec {
   std::string id{};
   ref<> child{};
   static constexpr auto priority = detail::never_shed;
-  using reply = child_spec;
+  using reply = child_options;
 };
 /// Stops a child by its shutdown rule; it is not restarted, and a temporary one is removed. Done
 /// also if it does not run; one that is being restarted is not tried again. Refused: `not_found`.
@@ -200,7 +199,7 @@ struct child_maker {
 };
 
 struct start_child_call {
-  child_spec spec;
+  child_options spec;
   child_maker maker;
   static constexpr auto priority = detail::never_shed;
   using reply = child_address;
@@ -212,7 +211,7 @@ struct start_child_call {
 /// `already_started`, `already_present` if its id is known, `invalid`, `simple_one_for_one`. If
 /// the start fails nothing is kept. An event for this process only.
 template <class T, class... As>
-detail::start_child_call start_child(child_spec spec, As&&... arguments) {
+detail::start_child_call start_child(child_options spec, As&&... arguments) {
   using made_by = detail::factory<T, std::decay_t<As>...>;
   auto factory = std::make_shared<made_by>(made_by{{std::forward<As>(arguments)...}});
   void* object = factory.get();
@@ -223,20 +222,9 @@ detail::start_child_call start_child(child_spec spec, As&&... arguments) {
            {}}};
 }
 /// The same for a supervisor, see `children::supervise`.
-inline detail::start_child_call start_supervisor(child_spec spec,
+inline detail::start_child_call start_supervisor(child_options spec,
                                                  std::function<void(children&)> build) {
   return {std::move(spec), {nullptr, {}, nullptr, std::move(build)}};
-}
-
-/// The same calls with `child_options`. See the overloads of `children` for their form.
-template <class T, class... As, std::same_as<detail::child_options> Options = detail::child_options>
-detail::start_child_call start_child(const Options& options, As&&... arguments) {
-  return start_child<T>(static_cast<child_spec>(options), std::forward<As>(arguments)...);
-}
-template <std::same_as<detail::child_options> Options = detail::child_options>
-detail::start_child_call start_supervisor(const Options& options,
-                                          std::function<void(children&)> build) {
-  return start_supervisor(static_cast<child_spec>(options), std::move(build));
 }
 
 /// What every supervisor accepts.

@@ -16,7 +16,7 @@ namespace coppice::detail {
 
 namespace {
 
-void record_outcome(const action& a, const cell& child, const child_spec& spec) {
+void record_outcome(const action& a, const cell& child, const child_options& spec) {
   failure_account& account = *child.home().failures;
   if (a.about == report_context::progress) {
     account.on_started(child);
@@ -91,7 +91,7 @@ std::vector<child_failure> child_reporter::failures() const {
 }
 
 void child_reporter::report(const action& a, const cell* child) const {
-  const child_spec* const spec = child ? &rules.spec(a.child) : nullptr;
+  const child_options* const spec = child ? &rules.spec(a.child) : nullptr;
   if (child) record_outcome(a, *child, *spec);
   if (child && spec->backoff != no_backoff && !spec->park) {
     if (a.about == report_context::start_error)

@@ -148,7 +148,7 @@ void address_book::end_cells(const exit_reason& why) {
   built.clear();
 }
 
-cell_options options_for(const child_spec& spec) noexcept {
+cell_options options_for(const child_options& spec) noexcept {
   cell_options options;
   options.capacity = spec.capacity;
   options.mailbox_bytes = spec.mailbox_bytes;
@@ -162,7 +162,7 @@ cell_options options_for(const child_spec& spec) noexcept {
 }
 
 cell_ptr make_child(cell& parent, const actor_type& type, factory_ref made_by,
-                    const child_spec& spec, std::string_view id, std::uint32_t index,
+                    const child_options& spec, std::string_view id, std::uint32_t index,
                     bool made_once, milliseconds max_wait) {
   if (nearest_owner(parent)) owned_depth::of(parent).of_child(id).check(parent).value();
   // Only a child with `stopping` needs its time after the node has waited for mailboxes.
@@ -176,10 +176,10 @@ cell_ptr make_child(cell& parent, const actor_type& type, factory_ref made_by,
   return make_cell(parent.home(), type, made_by, id, options, &parent, index);
 }
 
-child_spec as_supervisor(child_spec spec) {
+child_options as_supervisor(child_options spec) {
   spec.kind = child_kind::supervisor;
-  if (spec.shutdown == child_spec{}.shutdown) spec.shutdown = infinity;
-  if (spec.start_deadline == child_spec{}.start_deadline)
+  if (spec.shutdown == child_options{}.shutdown) spec.shutdown = infinity;
+  if (spec.start_deadline == child_options{}.start_deadline)
     spec.start_deadline = std::chrono::hours{24};
   return spec;
 }
@@ -204,7 +204,7 @@ detail::address_book::entry* children::former(std::string_view id, const detail:
 }
 
 detail::cell* children::add_cell(const detail::actor_type& type, detail::factory_ref made_by,
-                                 const child_spec& spec,
+                                 const child_options& spec,
                                  const std::shared_ptr<detail::address_book>& below) {
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   if (book_.find(spec.id) != detail::id_index::none)
@@ -247,7 +247,7 @@ std::shared_ptr<detail::address_book> children::book_below(
   return before->below;
 }
 
-detail::cell* children::add_supervisor(child_spec spec, builder build) {
+detail::cell* children::add_supervisor(child_options spec, builder build) {
   constexpr const detail::actor_type& type = detail::actor_type_of<supervisor>;
   constexpr const detail::factory_type& made_by =
       detail::factory_type_of<supervisor, detail::supervisor_place, builder>;
@@ -259,20 +259,20 @@ detail::cell* children::add_supervisor(child_spec spec, builder build) {
 }
 
 /// None if this node has not the group's role.
-std::uint32_t children::copies_here(const group_spec& spec) const {
-  return detail::context_of(parent_).has_role(spec.role) ? spec.copies : 0;
+std::uint32_t children::copies_here(const group_options& spec) const {
+  return detail::context_of(parent_).has_role(spec.role) ? spec.replicas : 0;
 }
 
 /// The copies' mailboxes are the bound: what is in the group's own is passed on at once.
-detail::cell* children::add_group(const detail::actor_type& type, const group_spec& spec,
+detail::cell* children::add_group(const detail::actor_type& type, const group_options& spec,
                                   builder build, detail::replica_maker make_extra) {
   detail::refuse_in_subtree(parent_, "group", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
-  if (spec.max_copies > spec.copies && spec.in_hand == 0)
+  if (spec.max_replicas > spec.replicas && spec.max_in_flight == 0)
     throw bad_result{
         error{errc::invalid, "group \"" + spec.id +
                                  "\": a pool grows while requests wait for a free replica, so "
-                                 "`max_replicas` (`max_copies`) requires `max_in_flight` "
+                                 "`max_replicas` requires `max_in_flight` "
                                  "(`in_hand`): set it, as in .max_in_flight = 1"}};
   if (spec.rank != 0)
     throw bad_result{error{errc::invalid,
@@ -286,21 +286,22 @@ detail::cell* children::add_group(const detail::actor_type& type, const group_sp
       detail::factory_type_of<detail::group, detail::supervisor_place, builder, detail::pool_setup>;
   const auto below = book_below(spec.id, type, made_by);
   // Without `in_hand`, requests wait in the replicas' mailboxes.
-  below->max_wait = spec.in_hand == 0 ? spec.max_wait : milliseconds{0};
+  below->max_wait = spec.max_in_flight == 0 ? spec.max_wait : milliseconds{0};
   detail::pool_setup options{spec, std::move(make_extra)};
-  options.spec.copies = copies_here(spec);
-  options.spec.max_copies = options.spec.copies > 0 ? std::max(spec.copies, spec.max_copies) : 0;
+  options.spec.replicas = copies_here(spec);
+  options.spec.max_replicas =
+      options.spec.replicas > 0 ? std::max(spec.replicas, spec.max_replicas) : 0;
   made_of factory{{detail::supervisor_place{scope_, below, false, nullptr}, std::move(build),
                    std::move(options)}};
-  const child_spec own{.id = spec.id,
-                       .capacity = detail::lane::max_capacity,
-                       .mailbox_bytes = spec.child.mailbox_bytes};
+  const child_options own{.id = spec.id,
+                          .capacity = detail::lane::max_capacity,
+                          .mailbox_bytes = spec.child.mailbox_bytes};
   return declare_group(add_cell(type, {&made_by, &factory}, detail::as_supervisor(own), below),
                        spec, false);
 }
 
 /// The group's address book lasts as long as its address, and as a blueprint that can add it again.
-detail::cell* children::declare_group(detail::cell* group, const group_spec& spec,
+detail::cell* children::declare_group(detail::cell* group, const group_options& spec,
                                       bool is_singleton) {
   detail::node_context& context = detail::context_of(parent_);
   context.get_or_create(context.declarations)
@@ -309,7 +310,7 @@ detail::cell* children::declare_group(detail::cell* group, const group_spec& spe
   return group;
 }
 
-detail::cell* children::add_guard(const detail::actor_type& type, const guard_spec& spec,
+detail::cell* children::add_guard(const detail::actor_type& type, const guard_options& spec,
                                   const ref<>& to, detail::reply_check is_failure) {
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   if (!to)
@@ -317,13 +318,14 @@ detail::cell* children::add_guard(const detail::actor_type& type, const guard_sp
         error{errc::invalid,
               "guard \"" + spec.id + "\": the ref is empty: pass the ref of the target actor",
               parent_.path()}};
-  detail::factory<detail::guard, ref<>, guard_spec, detail::reply_check> factory{
+  detail::factory<detail::guard, ref<>, guard_options, detail::reply_check> factory{
       {to, spec, std::move(is_failure)}};
   // What is in its mailbox is passed on at once; the target's is the bound.
-  const child_spec own{.id = spec.id, .capacity = detail::lane::max_capacity};
+  const child_options own{.id = spec.id, .capacity = detail::lane::max_capacity};
   return add_cell(
       type,
-      {&detail::factory_type_of<detail::guard, ref<>, guard_spec, detail::reply_check>, &factory},
+      {&detail::factory_type_of<detail::guard, ref<>, guard_options, detail::reply_check>,
+       &factory},
       own, nullptr);
 }
 
@@ -336,7 +338,7 @@ detail::mode_flag children::mode(const mode_spec& spec) {
   return detail::mode_flag{std::move(state)};
 }
 
-supervisor_ref children::supervise(child_spec spec, builder build) {
+supervisor_ref children::supervise(child_options spec, builder build) {
   if (!build) refuse_empty(spec.id);
   if (auto* const nested = detail::context_of(parent_).nested_builders)
     nested->push_back({parent_.path() + '/' + spec.id, build});
@@ -344,30 +346,29 @@ supervisor_ref children::supervise(child_spec spec, builder build) {
 }
 
 supervisor_ref children::supervise(std::string_view id, builder build) {
-  child_spec spec;
+  child_options spec;
   spec.id = id;
   return supervise(std::move(spec), std::move(build));
 }
 
-detail::supervisor_place children::dynamic_place(const dynamic_spec& spec,
+detail::supervisor_place children::dynamic_place(const dynamic_options& spec,
                                                  const detail::actor_type& type,
                                                  const detail::factory_type& made_by) const {
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   return {scope_, book_below(spec.own.id, type, made_by), false,
-          std::make_shared<const dynamic_spec>(spec)};
+          std::make_shared<const dynamic_options>(spec)};
 }
 
 /// The actors' mailboxes are the bound: what is in the group's own is passed on at once.
-dynamic_spec children::keyed_spec(const group_spec& spec) const {
+dynamic_options children::keyed_spec(const group_options& spec) const {
   detail::refuse_in_subtree(parent_, "group", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
-  if (spec.copies != 1 || spec.in_hand != 0 || spec.max_copies != 0)
-    throw bad_result{
-        error{errc::invalid, "group \"" + spec.id +
-                                 "\": a keyed group has one actor for each key; "
-                                 "`max_replicas` (`max_copies`), `replicas` (`copies`) and "
-                                 "`max_in_flight` (`in_hand`) are for replicas"}};
-  if (spec.child.own_thread && spec.most > 1)
+  if (spec.replicas != 1 || spec.max_in_flight != 0 || spec.max_replicas != 0)
+    throw bad_result{error{errc::invalid, "group \"" + spec.id +
+                                              "\": a keyed group has one actor for each key; "
+                                              "`max_replicas`, `replicas` and "
+                                              "`max_in_flight` are for replicas"}};
+  if (spec.child.own_thread && spec.capacity > 1)
     throw bad_result{error{
         errc::invalid,
         "group \"" + spec.id + "\": a keyed group's actors cannot have threads of their own"}};
@@ -379,24 +380,26 @@ dynamic_spec children::keyed_spec(const group_spec& spec) const {
 
 detail::keyed_setup children::prepare_keyed(const detail::actor_type& type,
                                             const detail::factory_type& made_by,
-                                            const group_spec& spec, std::uint32_t always,
+                                            const group_options& spec, std::uint32_t always,
                                             bool alone, bool is_queue) const {
-  const dynamic_spec of = keyed_spec(spec);
+  const dynamic_options of = keyed_spec(spec);
   detail::supervisor_place place = dynamic_place(of, type, made_by);
   place.named = true;
   place.book->max_wait = spec.max_wait;
   return {std::move(place),
           dynamic_builder(of),
-          {spec.most, spec.idle, copies_here(spec) > 0, always, alone, is_queue, spec.rank}};
+          {spec.capacity, spec.passivate_after, copies_here(spec) > 0, always, alone, is_queue,
+           spec.rank}};
 }
 
 detail::cell* children::add_keyed_cell(const detail::actor_type& type, detail::factory_ref made_by,
-                                       const group_spec& spec, const detail::keyed_setup& setup) {
-  const child_spec own = detail::as_supervisor(keyed_spec(spec).own);
+                                       const group_options& spec,
+                                       const detail::keyed_setup& setup) {
+  const child_options own = detail::as_supervisor(keyed_spec(spec).own);
   return declare_group(add_cell(type, made_by, own, setup.place.book), spec, setup.limits.alone);
 }
 
-void children::check_names(const group_spec& spec,
+void children::check_names(const group_options& spec,
                            std::span<const event_type* const> events) const {
   if (detail::context_of(parent_).nodes <= 1) return;
   for (const event_type* event : events)
@@ -406,7 +409,7 @@ void children::check_names(const group_spec& spec,
                                                 detail::unnamed(*event)}};
 }
 
-children::builder children::dynamic_builder(const dynamic_spec& spec) {
+children::builder children::dynamic_builder(const dynamic_options& spec) {
   return [of = spec.supervisor](children& all) {
     all.spec() = of;
     all.spec().strategy = strategy::simple_one_for_one;
@@ -415,7 +418,7 @@ children::builder children::dynamic_builder(const dynamic_spec& spec) {
 
 // ---- subtrees: built at once, and again without their builder -----------------------------------
 
-children children::begin_subtree(child_spec spec) {
+children children::begin_subtree(child_options spec) {
   detail::cell* x = add_supervisor(std::move(spec), {});
   detail::address_book& below = *book_.below.at(static_cast<std::uint32_t>(book_.cells.size() - 1));
   below.turn_the_page();

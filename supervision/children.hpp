@@ -4,13 +4,13 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/any_argument.hpp>
 #include <coppice/supervision/calls.hpp>
-#include <coppice/supervision/detail/options.hpp>
 #include <coppice/supervision/detail/process_options.hpp>
 #include <coppice/supervision/detail/supervisor.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/guard/detail/guard.hpp>
 #include <coppice/supervision/modes/detail/mode_flag.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <concepts>
 #include <functional>
@@ -94,9 +94,9 @@ concept builds = std::is_class_v<F> && std::is_invocable_v<F&, As...>;
 template <class T>
 using keyed_ref = typename T::template events<detail::keyed_ref_of>;
 
-/// The ref of a single `T`: its events that have a name.
+/// The ref of a singleton `T`: its events that have a name.
 template <class T>
-using single_ref = typename T::template events<detail::single_ref_of>;
+using singleton_ref = typename T::template events<detail::single_ref_of>;
 
 class children {
  public:
@@ -137,7 +137,7 @@ class children {
   /// of this supervisor keeps its mailbox's bounds and overflow policy. Throws `bad_result` on a
   /// wrong or duplicate spec, which fails the supervisor's start.
   template <class T, class... As>
-  typename T::address add(const child_spec& spec, As&&... arguments) {
+  typename T::address add(const child_options& spec, As&&... arguments) {
     using made_by = detail::factory<T, std::decay_t<As>...>;
     made_by factory{{std::forward<As>(arguments)...}};
     detail::cell* x =
@@ -147,17 +147,17 @@ class children {
   }
   template <class T, class... As>
   typename T::address add(std::string_view id, As&&... arguments) {
-    child_spec spec;
+    child_options spec;
     spec.id = id;
     return add<T>(spec, std::forward<As>(arguments)...);
   }
 
   /// Adds a supervisor below this one. Its shutdown is `infinity` unless the spec says otherwise.
   /// Its siblings cannot be given refs to its children: see `subtree`.
-  supervisor_ref supervise(child_spec spec, builder build);
+  supervisor_ref supervise(child_options spec, builder build);
   supervisor_ref supervise(std::string_view id, builder build);
   template <detail::builds<children&> F>
-  supervisor_ref supervise(child_spec spec, const F& build) {
+  supervisor_ref supervise(child_options spec, const F& build) {
     check_captures(spec.id, build);
     return supervise(std::move(spec), builder{build});
   }
@@ -181,7 +181,7 @@ class children {
   /// the same arguments behind the same addresses. Only a temporary child that has run gets another
   /// address, as always.
   template <class F>
-  auto subtree(child_spec spec, F&& build) {
+  auto subtree(child_options spec, F&& build) {
     if (detail::is_empty_function(build)) refuse_empty(spec.id);
     children below = begin_subtree(std::move(spec));
     if constexpr (std::is_void_v<std::invoke_result_t<F&, children&>>) {
@@ -195,7 +195,7 @@ class children {
   }
   template <class F>
   auto subtree(std::string_view id, F&& build) {
-    child_spec spec;
+    child_options spec;
     spec.id = id;
     return subtree(std::move(spec), std::forward<F>(build));
   }
@@ -217,10 +217,10 @@ class children {
   /// declined to run. A child that is restarted is made from the same values again. Children are
   /// numbered from 1 and never take their number over; they end with the supervisor's incarnation.
   template <class T, class E, class... As>
-  dynamic_ref<E> dynamic(const dynamic_spec& spec, As&&... fixed);
+  dynamic_ref<E> dynamic(const dynamic_options& spec, As&&... fixed);
   template <class T, class E, class... As>
   dynamic_ref<E> dynamic(std::string_view id, As&&... fixed) {
-    dynamic_spec spec;
+    dynamic_options spec;
     spec.own.id = id;
     return dynamic<T, E>(spec, std::forward<As>(fixed)...);
   }
@@ -234,10 +234,10 @@ class children {
   ///           branch.add<till>("till", o.city);
   ///         });
   template <class E, detail::builds<children&, const E&> F>
-  dynamic_ref<E> dynamic(const dynamic_spec& spec, const F& build);
+  dynamic_ref<E> dynamic(const dynamic_options& spec, const F& build);
   template <class E, detail::builds<children&, const E&> F>
   dynamic_ref<E> dynamic(std::string_view id, const F& build) {
-    dynamic_spec spec;
+    dynamic_options spec;
     spec.own.id = id;
     return dynamic<E>(spec, build);
   }
@@ -245,16 +245,16 @@ class children {
   /// Adds a group: several actors of one class behind one address. The holder of the ref sends and
   /// asks as if it were a single actor's.
   ///
-  ///     auto stock = shop.replicas<inventory>({.id = "stock", .copies = 4}, "stock.db");
+  ///     auto stock = shop.replicas<inventory>({.id = "stock", .replicas = 4}, "stock.db");
   ///     auto files = shop.replicas<archive>(
-  ///         {.id = "files", .copies = 4, .in_hand = 1, .child = {.own_thread = true}});
+  ///         {.id = "files", .replicas = 4, .max_in_flight = 1, .child = {.own_thread = true}});
   ///
   /// An ask goes to one of the copies. If that goes down before it has begun with it, it goes to
   /// another one; while none is free it waits, within its deadline. An event without an answer goes
-  /// to one copy, or to all if it says `static constexpr bool to_all = true;`. With `max_copies`,
+  /// to one copy, or to all if it says `static constexpr bool to_all = true;`. With `max_replicas`,
   /// the number of replicas follows the load.
   template <class T, class... As>
-  typename T::address replicas(const group_spec& spec, As&&... arguments) {
+  typename T::address replicas(const group_options& spec, As&&... arguments) {
     static_assert(T::template events<detail::group_words>::are_right);
     using made_by = detail::factory<T, std::decay_t<As>...>;
     const auto from = std::make_shared<const made_by>(made_by{{std::forward<As>(arguments)...}});
@@ -275,7 +275,7 @@ class children {
 
   /// The same with a child process for each replica. See runtime/process/isolated.hpp.
   template <class T, class... As>
-  typename T::address isolated(const detail::group_options& group,
+  typename T::address isolated(const group_options& group,
                                const detail::isolation_options& limits = {}, As&&... arguments) {
     static_assert(
         requires { sizeof(detail::isolated_builder<T>); },
@@ -285,7 +285,7 @@ class children {
 
   template <class T, class First, class... As>
     requires(!std::convertible_to<First, detail::isolation_options>)
-  typename T::address isolated(const detail::group_options&, First&&, As&&...) {
+  typename T::address isolated(const group_options&, First&&, As&&...) {
     static_assert(std::is_void_v<First>,
                   "coppice: the limits come before an isolated actor's arguments: write `{}` for "
                   "the defaults");
@@ -294,7 +294,7 @@ class children {
 
   /// Adds a child that runs another program. See runtime/process/external.hpp.
   template <std::same_as<detail::external_options> Options = detail::external_options>
-  ref<> external(const detail::child_options& child, const Options& to_run) {
+  ref<> external(const child_options& child, const Options& to_run) {
     static_assert(
         requires { sizeof(detail::external_builder<Options>); },
         "coppice: include <coppice/runtime/process/external.hpp> to run an external program");
@@ -311,16 +311,16 @@ class children {
   ///     coppice::ref<visit> pages = site.keyed<page>("pages");
   ///
   /// The ref takes the events that have a key; others are the actor's own, a timer's say. What one
-  /// of these actors knows is gone when it is put away, see `group_spec::idle`, or ends: derive it
-  /// from `coppice::durable` to keep it.
+  /// of these actors knows is gone when it is put away, see `group_options::passivate_after`, or
+  /// ends: derive it from `coppice::durable` to keep it.
   template <class T, class... As>
-  keyed_ref<T> keyed(const group_spec& spec, As&&... arguments) {
+  keyed_ref<T> keyed(const group_options& spec, As&&... arguments) {
     using made = detail::keyed_group_of<T, std::decay_t<As>...>;
-    group_spec of = spec;
+    group_options of = spec;
     if constexpr (requires { typename T::durable_turns; }) {
       T::durable_turns::template check<T>(parent_, spec);
       // It starts when the store has answered, however long that is away.
-      if (of.child.start_deadline == child_spec{}.start_deadline)
+      if (of.child.start_deadline == child_options{}.start_deadline)
         of.child.start_deadline = std::chrono::hours{24};
     }
     constexpr const detail::actor_type& type = detail::keyed_type_of<T, made>;
@@ -333,7 +333,7 @@ class children {
   }
   template <class T, class... As>
   keyed_ref<T> keyed(std::string_view id, As&&... arguments) {
-    group_spec spec;
+    group_options spec;
     spec.id = id;
     return keyed<T>(spec, std::forward<As>(arguments)...);
   }
@@ -341,40 +341,31 @@ class children {
   /// Adds an actor of which there is one in the whole cluster: it runs on one of the nodes, and on
   /// another one when that is lost or leaves.
   ///
-  ///     top.single<nightly>("nightly", bills);
+  ///     top.singleton<nightly>("nightly", bills);
   ///
   /// The ref takes the events that have a `name`; others are the actor's own. Derived from
   /// `coppice::durable` it keeps its state, and two that take themselves for it for a moment do no
   /// harm. Any other is there once at a time, but what its handler does may happen late: see
-  /// `single_actor::term`.
+  /// `fencing_token`.
   ///
-  /// Needs `#include <coppice/runtime/single/single.hpp>`.
+  /// Needs `#include <coppice/runtime/single/singleton.hpp>`.
   template <class T, class... As>
-  single_ref<T> single(const group_spec& spec, As&&... arguments) {
+  singleton_ref<T> singleton(const group_options& spec, As&&... arguments) {
     using made = detail::single_group<T, std::decay_t<As>...>;
     static_assert(
         requires { sizeof(made); },
-        "coppice: include <coppice/runtime/single/single.hpp> to use a single");
+        "coppice: include <coppice/runtime/single/singleton.hpp> to use a singleton");
     detail::cell* const group =
         add_keyed<made>(detail::keyed_type_of<T, made>, made::fitted(parent_, spec),
                         detail::argument_list<std::decay_t<As>...>{std::forward<As>(arguments)...});
     if constexpr (made::has_inbox) T::durable_turns::template declare<T>(*group, spec, true);
-    return detail_ref::make<single_ref<T>>(group);
+    return detail_ref::make<singleton_ref<T>>(group);
   }
   template <class T, class... As>
-  single_ref<T> single(std::string_view id, As&&... arguments) {
-    group_spec spec;
+  singleton_ref<T> singleton(std::string_view id, As&&... arguments) {
+    group_options spec;
     spec.id = id;
-    return single<T>(spec, std::forward<As>(arguments)...);
-  }
-  /// The standard name of `single`. See runtime/single/singleton.hpp.
-  template <class T, class... As>
-  single_ref<T> singleton(const group_spec& spec, As&&... arguments) {
-    return single<T>(spec, std::forward<As>(arguments)...);
-  }
-  template <class T, class... As>
-  single_ref<T> singleton(std::string_view id, As&&... arguments) {
-    return single<T>(id, std::forward<As>(arguments)...);
+    return singleton<T>(spec, std::forward<As>(arguments)...);
   }
 
   /// Puts a queue in front of a consumer, which may be any ref: an ask of the queue's ref is
@@ -383,13 +374,13 @@ class children {
   ///     auto payments = top.queue("payments", top.keyed<account>("accounts"));    // ref<paid>
   ///
   /// Answering acknowledges. After an error or a crash the event comes back after a pause, and
-  /// after `queue_spec::retry.tries` of them it is a dead letter; `not_now` uses up none. Events
-  /// with one `key` are handled in their order, one after another. With `ref<E>{}` a node only
-  /// puts.
+  /// after `queue_options::retry.max_attempts` of them it is a dead letter; `retry_later` uses up
+  /// none. Events with one `key` are handled in their order, one after another. With `ref<E>{}` a
+  /// node only puts.
   ///
   /// Needs `#include <coppice/runtime/queue/queue.hpp>`.
   template <class E>
-  ref<E> queue(const queue_spec& spec, const ref<E>& consumer) {
+  ref<E> queue(const queue_options& spec, const ref<E>& consumer) {
     static_assert(
         requires { sizeof(detail::queue_builder<E>); },
         "coppice: include <coppice/runtime/queue/queue.hpp> to use a queue");
@@ -397,14 +388,14 @@ class children {
   }
   template <class E>
   ref<E> queue(std::string_view id, const ref<E>& consumer) {
-    queue_spec spec;
+    queue_options spec;
     spec.id = id;
     return queue<E>(spec, consumer);
   }
   /// For a consumer that takes several events: `queue<paid>("payments", accounts)`.
   template <class E = void, class... Es>
     requires(sizeof...(Es) > 1)
-  auto queue(const queue_spec& spec, const ref<Es...>& consumer) {
+  auto queue(const queue_options& spec, const ref<Es...>& consumer) {
     static_assert(!std::is_void_v<E>,
                   "coppice: this consumer accepts several events, and a queue holds one: name it, "
                   "as in `queue<event>(id, consumer)`");
@@ -414,7 +405,7 @@ class children {
   template <class E = void, class... Es>
     requires(sizeof...(Es) > 1)
   auto queue(std::string_view id, const ref<Es...>& consumer) {
-    queue_spec spec;
+    queue_options spec;
     spec.id = id;
     return queue<E>(spec, consumer);
   }
@@ -426,7 +417,7 @@ class children {
   ///
   /// Needs `#include <coppice/runtime/queue/activity.hpp>`.
   template <class E, class... Es>
-  auto activity(const queue_spec& spec, const ref<Es...>& worker) {
+  auto activity(const queue_options& spec, const ref<Es...>& worker) {
     static_assert(
         requires { sizeof(detail::activity_builder<E>); },
         "coppice: include <coppice/runtime/queue/activity.hpp> to use an activity");
@@ -435,7 +426,7 @@ class children {
   }
   template <class E, class... Es>
   auto activity(std::string_view id, const ref<Es...>& worker) {
-    queue_spec spec;
+    queue_options spec;
     spec.id = id;
     return activity<E>(spec, worker);
   }
@@ -459,7 +450,7 @@ class children {
   ///
   /// Needs `#include <coppice/runtime/queue/topic.hpp>`.
   template <class E>
-  ref<E> topic(const group_spec& spec) {
+  ref<E> topic(const group_options& spec) {
     static_assert(
         requires { sizeof(detail::topic_builder<E>); },
         "coppice: include <coppice/runtime/queue/topic.hpp> to use a topic");
@@ -467,19 +458,19 @@ class children {
   }
   template <class E>
   ref<E> topic(std::string_view id) {
-    group_spec spec;
+    group_options spec;
     spec.id = id;
     return topic<E>(spec);
   }
   /// Adds a queue that gets every message of the topic. The subscription is stored, and remains
   /// until an operator removes it.
   template <class E, class... Cs>
-  void subscribe(const queue_spec& spec, const ref<E>& of_topic, const ref<Cs...>& consumer) {
+  void subscribe(const queue_options& spec, const ref<E>& of_topic, const ref<Cs...>& consumer) {
     detail::topic_builder<E>::subscribe(*this, spec, of_topic, ref<E>{consumer});
   }
   template <class E, class... Cs>
   void subscribe(std::string_view id, const ref<E>& of_topic, const ref<Cs...>& consumer) {
-    queue_spec spec;
+    queue_options spec;
     spec.id = id;
     subscribe(spec, of_topic, consumer);
   }
@@ -515,22 +506,23 @@ class children {
   /// that actor's, and need not know how to try again.
   ///
   ///     auto bank = shop.guard("bank", provider);    // ref<charge> in, ref<charge> out
-  ///     auto bank = shop.guard({.id = "bank", .each = 2s, .in_hand = 16}, provider);
+  ///     auto bank = shop.guard({.id = "bank", .attempt_timeout = 2s, .max_in_flight = 16},
+  ///     provider);
   ///
   /// In this order: as many tries at a time, and in a second, as the spec says; a breaker, which
   /// answers `parked` at once while all fail; the try; a pause; and the next try. An ask is
-  /// repeated that was not executed, or whose handler said `not_now`. One that may have been
+  /// repeated that was not executed, or whose handler said `retry_later`. One that may have been
   /// executed is repeated only if its event says `static constexpr bool idempotent = true;`, or has
   /// a const member function of that name. What a handler answers, `fail` too, is the answer.
   ///
   /// Events without an answer are passed on once.
   template <class... Es>
-  ref<Es...> guard(const guard_spec& spec, const ref<Es...>& to) {
+  ref<Es...> guard(const guard_options& spec, const ref<Es...>& to) {
     return detail_ref::make<ref<Es...>>(add_guard(detail::guard_type_for(to), spec, to, {}));
   }
   template <class... Es>
   ref<Es...> guard(std::string_view id, const ref<Es...>& to) {
-    guard_spec spec;
+    guard_options spec;
     spec.id = id;
     return guard(spec, to);
   }
@@ -542,7 +534,7 @@ class children {
   ///       return r.status == 429 || r.status == 503;
   ///     });
   template <class F, class... Es>
-  ref<Es...> guard(const guard_spec& spec, const ref<Es...>& to, F is_failure) {
+  ref<Es...> guard(const guard_options& spec, const ref<Es...>& to, F is_failure) {
     return detail_ref::make<ref<Es...>>(add_guard(
         detail::guard_type_for(to), spec, to, detail::check_replies<Es...>(std::move(is_failure))));
   }
@@ -553,94 +545,6 @@ class children {
   ///     coppice::mode basic = top.mode({.id = "basic", .when = {tips, mail}});
   detail::mode_flag mode(const mode_spec& spec);
 
-  /// The same calls with the structs of supervision/options.hpp:
-  ///
-  ///     top.replicas<archive>({.id = "files", .replicas = 4, .max_in_flight = 1});
-  ///
-  /// `Options` is a template parameter so that each overload is less specialised than the one for
-  /// the spec. A list that fits both structs, such as `{.id = "a"}`, is then not ambiguous.
-  template <class T, class... As,
-            std::same_as<detail::child_options> Options = detail::child_options>
-  typename T::address add(const Options& options, As&&... arguments) {
-    return add<T>(static_cast<child_spec>(options), std::forward<As>(arguments)...);
-  }
-  template <std::same_as<detail::child_options> Options = detail::child_options>
-  supervisor_ref supervise(const Options& options, builder build) {
-    return supervise(static_cast<child_spec>(options), std::move(build));
-  }
-  template <detail::builds<children&> F,
-            std::same_as<detail::child_options> Options = detail::child_options>
-  supervisor_ref supervise(const Options& options, const F& build) {
-    return supervise(static_cast<child_spec>(options), build);
-  }
-  template <class F, std::same_as<detail::child_options> Options = detail::child_options>
-  auto subtree(const Options& options, F&& build) {
-    return subtree(static_cast<child_spec>(options), std::forward<F>(build));
-  }
-  template <class T, class E, class... As,
-            std::same_as<detail::dynamic_options> Options = detail::dynamic_options>
-  dynamic_ref<E> dynamic(const Options& options, As&&... fixed) {
-    return dynamic<T, E>(static_cast<dynamic_spec>(options), std::forward<As>(fixed)...);
-  }
-  template <class E, detail::builds<children&, const E&> F,
-            std::same_as<detail::dynamic_options> Options = detail::dynamic_options>
-  dynamic_ref<E> dynamic(const Options& options, const F& build) {
-    return dynamic<E>(static_cast<dynamic_spec>(options), build);
-  }
-  template <class T, class... As,
-            std::same_as<detail::group_options> Options = detail::group_options>
-  typename T::address replicas(const Options& options, As&&... arguments) {
-    return replicas<T>(static_cast<group_spec>(options), std::forward<As>(arguments)...);
-  }
-  template <class T, class... As,
-            std::same_as<detail::group_options> Options = detail::group_options>
-  keyed_ref<T> keyed(const Options& options, As&&... arguments) {
-    return keyed<T>(static_cast<group_spec>(options), std::forward<As>(arguments)...);
-  }
-  template <class T, class... As,
-            std::same_as<detail::group_options> Options = detail::group_options>
-  single_ref<T> single(const Options& options, As&&... arguments) {
-    return single<T>(static_cast<group_spec>(options), std::forward<As>(arguments)...);
-  }
-  template <class T, class... As,
-            std::same_as<detail::group_options> Options = detail::group_options>
-  single_ref<T> singleton(const Options& options, As&&... arguments) {
-    return singleton<T>(static_cast<group_spec>(options), std::forward<As>(arguments)...);
-  }
-  template <class E, std::same_as<detail::queue_options> Options = detail::queue_options>
-  ref<E> queue(const Options& options, const ref<E>& consumer) {
-    return queue<E>(static_cast<queue_spec>(options), consumer);
-  }
-  template <class E = void, class... Es,
-            std::same_as<detail::queue_options> Options = detail::queue_options>
-    requires(sizeof...(Es) > 1)
-  auto queue(const Options& options, const ref<Es...>& consumer) {
-    return queue<E>(static_cast<queue_spec>(options), consumer);
-  }
-  template <class E, class... Es,
-            std::same_as<detail::queue_options> Options = detail::queue_options>
-  auto activity(const Options& options, const ref<Es...>& worker) {
-    return activity<E>(static_cast<queue_spec>(options), worker);
-  }
-  template <class E, std::same_as<detail::group_options> Options = detail::group_options>
-  ref<E> topic(const Options& options) {
-    return topic<E>(static_cast<group_spec>(options));
-  }
-  template <class E, class... Cs,
-            std::same_as<detail::queue_options> Options = detail::queue_options>
-  void subscribe(const Options& options, const ref<E>& of_topic, const ref<Cs...>& consumer) {
-    subscribe(static_cast<queue_spec>(options), of_topic, consumer);
-  }
-  template <class... Es, std::same_as<detail::guard_options> Options = detail::guard_options>
-  ref<Es...> guard(const Options& options, const ref<Es...>& to) {
-    return guard(static_cast<guard_spec>(options), to);
-  }
-  template <class F, class... Es,
-            std::same_as<detail::guard_options> Options = detail::guard_options>
-  ref<Es...> guard(const Options& options, const ref<Es...>& to, F is_failure) {
-    return guard(static_cast<guard_spec>(options), to, std::move(is_failure));
-  }
-
   // These overloads explain a queue or a topic with several events.
   template <class E, class Second, class... More>
   ref<E, Second, More...> queue(std::string_view, detail::any_argument) {
@@ -650,13 +554,8 @@ class children {
     return {};
   }
   template <class E, class Second, class... More>
-  ref<E, Second, More...> queue(const queue_spec& spec, detail::any_argument consumer) {
+  ref<E, Second, More...> queue(const queue_options& spec, detail::any_argument consumer) {
     return queue<E, Second, More...>(spec.id, consumer);
-  }
-  template <class E, class Second, class... More,
-            std::same_as<detail::queue_options> Options = detail::queue_options>
-  ref<E, Second, More...> queue(const Options& options, detail::any_argument consumer) {
-    return queue<E, Second, More...>(options.id, consumer);
   }
   template <class E, class Second, class... More>
   ref<E, Second, More...> topic(std::string_view) {
@@ -666,8 +565,7 @@ class children {
     return {};
   }
   template <class E, class Second, class... More>
-    requires(!std::same_as<Second, detail::group_options>)
-  ref<E, Second, More...> topic(const detail::group_options& options) {
+  ref<E, Second, More...> topic(const group_options& options) {
     return topic<E, Second, More...>(options.id);
   }
 
@@ -682,41 +580,42 @@ class children {
            detail::cell& parent, const void* outermost);
 
   detail::cell* add_cell(const detail::actor_type& type, detail::factory_ref made_by,
-                         const child_spec& spec,
+                         const child_options& spec,
                          const std::shared_ptr<detail::address_book>& below);
   detail::address_book::entry* former(std::string_view id, const detail::actor_type& type,
                                       const detail::factory_type& made_by) const;
   std::shared_ptr<detail::address_book> book_below(std::string_view id,
                                                    const detail::actor_type& type,
                                                    const detail::factory_type& made_by) const;
-  detail::cell* add_supervisor(child_spec spec, builder build);
-  std::uint32_t copies_here(const group_spec& spec) const;
-  detail::cell* add_group(const detail::actor_type& type, const group_spec& spec, builder build,
+  detail::cell* add_supervisor(child_options spec, builder build);
+  std::uint32_t copies_here(const group_options& spec) const;
+  detail::cell* add_group(const detail::actor_type& type, const group_options& spec, builder build,
                           detail::replica_maker make_extra);
   /// Records the child that was added last as a group of this node, and returns it.
-  detail::cell* declare_group(detail::cell* group, const group_spec& spec, bool is_singleton);
-  detail::cell* add_guard(const detail::actor_type& type, const guard_spec& spec, const ref<>& to,
-                          detail::reply_check is_failure);
-  children begin_subtree(child_spec spec);
+  detail::cell* declare_group(detail::cell* group, const group_options& spec, bool is_singleton);
+  detail::cell* add_guard(const detail::actor_type& type, const guard_options& spec,
+                          const ref<>& to, detail::reply_check is_failure);
+  children begin_subtree(child_options spec);
   void end_subtree();
   void repeat(detail::blueprint& built);
-  detail::supervisor_place dynamic_place(const dynamic_spec& spec, const detail::actor_type& type,
+  detail::supervisor_place dynamic_place(const dynamic_options& spec,
+                                         const detail::actor_type& type,
                                          const detail::factory_type& made_by) const;
-  static builder dynamic_builder(const dynamic_spec& spec);
+  static builder dynamic_builder(const dynamic_options& spec);
   template <class Made, class Last>
-  detail::cell* add_dynamic(const dynamic_spec& spec, Last last);
-  dynamic_spec keyed_spec(const group_spec& spec) const;
+  detail::cell* add_dynamic(const dynamic_options& spec, Last last);
+  dynamic_options keyed_spec(const group_options& spec) const;
   /// Between nodes only events go that have a name.
-  void check_names(const group_spec& spec, std::span<const event_type* const> events) const;
+  void check_names(const group_options& spec, std::span<const event_type* const> events) const;
   template <class Made, class Arguments>
-  detail::cell* add_keyed(const detail::actor_type& type, const group_spec& spec,
+  detail::cell* add_keyed(const detail::actor_type& type, const group_options& spec,
                           Arguments arguments);
   /// For the last three parameters see `keyed_limits`.
   detail::keyed_setup prepare_keyed(const detail::actor_type& type,
-                                    const detail::factory_type& made_by, const group_spec& spec,
+                                    const detail::factory_type& made_by, const group_options& spec,
                                     std::uint32_t always, bool alone, bool is_queue) const;
   detail::cell* add_keyed_cell(const detail::actor_type& type, detail::factory_ref made_by,
-                               const group_spec& spec, const detail::keyed_setup& setup);
+                               const group_options& spec, const detail::keyed_setup& setup);
 
   [[noreturn]] void refuse_empty(std::string_view id) const;
   /// A builder that runs later must not refer to variables of the functions that run now. That is
@@ -730,7 +629,7 @@ class children {
 
   supervisor_spec spec_;
   bool ignored_ = false;
-  std::vector<child_spec> specs_;  ///< by index
+  std::vector<child_options> specs_;  ///< by index
   std::shared_ptr<detail::supervision_scope> scope_;
   detail::address_book& book_;
   detail::cell& parent_;
@@ -738,8 +637,8 @@ class children {
 };
 
 template <class T, class E, class... As>
-dynamic_ref<E> children::dynamic(const dynamic_spec& spec, As&&... fixed) {
-  dynamic_spec of = spec;
+dynamic_ref<E> children::dynamic(const dynamic_options& spec, As&&... fixed) {
+  dynamic_options of = spec;
   if (detail::starts_temporary_child<E>) of.child.restart = restart::temporary;
   return detail_ref::make<dynamic_ref<E>>(
       add_dynamic<detail::dynamic_supervisor<T, E, std::decay_t<As>...>>(
@@ -747,10 +646,10 @@ dynamic_ref<E> children::dynamic(const dynamic_spec& spec, As&&... fixed) {
 }
 
 template <class E, detail::builds<children&, const E&> F>
-dynamic_ref<E> children::dynamic(const dynamic_spec& spec, const F& build) {
+dynamic_ref<E> children::dynamic(const dynamic_options& spec, const F& build) {
   if (detail::is_empty_function(build)) refuse_empty(spec.own.id);
   check_captures(spec.own.id, build);
-  dynamic_spec of = spec;
+  dynamic_options of = spec;
   of.child = detail::as_supervisor(std::move(of.child));
   using made = detail::dynamic_subtrees<E>;
   return detail_ref::make<dynamic_ref<E>>(
@@ -758,7 +657,7 @@ dynamic_ref<E> children::dynamic(const dynamic_spec& spec, const F& build) {
 }
 
 template <class Made, class Arguments>
-detail::cell* children::add_keyed(const detail::actor_type& type, const group_spec& spec,
+detail::cell* children::add_keyed(const detail::actor_type& type, const group_options& spec,
                                   Arguments arguments) {
   constexpr const detail::factory_type& made_by =
       detail::factory_type_of<Made, detail::keyed_setup, Arguments>;
@@ -772,7 +671,7 @@ detail::cell* children::add_keyed(const detail::actor_type& type, const group_sp
 }
 
 template <class Made, class Last>
-detail::cell* children::add_dynamic(const dynamic_spec& spec, Last last) {
+detail::cell* children::add_dynamic(const dynamic_options& spec, Last last) {
   constexpr const detail::actor_type& type = detail::actor_type_of<Made>;
   constexpr const detail::factory_type& made_by =
       detail::factory_type_of<Made, detail::supervisor_place, builder, Last>;

@@ -74,7 +74,7 @@ std::string_view name(report_context about) noexcept {
 decision::decision(supervisor_spec spec, child_names names, std::uint64_t chance)
     : spec_(spec), names_(names), chance_(chance) {}
 
-std::uint32_t decision::share(child_spec policy) {
+std::uint32_t decision::share(child_options policy) {
   policy.id.clear();
   // Children mostly share a few policies; looking further back would make many distinct ones slow.
   constexpr std::ptrdiff_t looked_at = 16;
@@ -95,7 +95,7 @@ std::uint32_t decision::share(child_spec policy) {
   return at;
 }
 
-child_index decision::add(const child_spec& spec, std::uint32_t incarnation) {
+child_index decision::add(const child_options& spec, std::uint32_t incarnation) {
   const std::uint32_t at = share(spec);
   child_index child = static_cast<child_index>(children_.size());
   if (free_children_.empty()) {
@@ -404,7 +404,7 @@ void decision::gone(child_index child, std::uint32_t incarnation, exit_reason re
 /// The child was to stop, and it has; or it had ended before a plan or a call came to it.
 void decision::is_down(child_index child, const exit_reason& reason, actions& out) {
   record& r = children_[child];
-  const child_spec& spec = policy(r);
+  const child_options& spec = policy(r);
   if (!ordinary_stop(spec.restart, brutal_ ? brutal_kill : spec.shutdown, reason))
     report(report_context::shutdown_error, child, reason, out);
   set(r, child_state::stopped);

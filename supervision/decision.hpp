@@ -4,8 +4,8 @@
 #include <coppice/actors/exit_reason.hpp>
 #include <coppice/supervision/budget.hpp>
 #include <coppice/supervision/failure_row.hpp>
+#include <coppice/supervision/options.hpp>
 #include <coppice/supervision/plan.hpp>
-#include <coppice/supervision/spec.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -152,7 +152,7 @@ class decision {
 
   /// Adds a child, stopped, behind all others. `incarnation`: the last one its address has had,
   /// if it is taken over from the supervisor's previous incarnation. The spec's id is not used.
-  child_index add(const child_spec& spec, std::uint32_t incarnation = 0);
+  child_index add(const child_options& spec, std::uint32_t incarnation = 0);
 
   /// From now on, a child that has used up its restarts is only reported and removed. The caller
   /// decides when the other children stop.
@@ -215,7 +215,7 @@ class decision {
 
   child_view view(child_index child) const;
   child_state state(child_index child) const { return children_[child].state; }
-  const child_spec& spec(child_index child) const { return policy(children_[child]); }
+  const child_options& spec(child_index child) const { return policy(children_[child]); }
   child_numbers count() const noexcept;
   /// The children in order: `for (c = first(); c != no_child; c = next(c))`.
   child_index first() const noexcept { return first_; }
@@ -261,7 +261,7 @@ class decision {
   static_assert(sizeof(record) <= 40, "bytes per idle child are measured");
 
   struct shared_policy {
-    child_spec spec;
+    child_options spec;
     std::uint32_t users = 0;
   };
   struct trouble {
@@ -285,9 +285,9 @@ class decision {
 
   /// Null: the news is of an incarnation that is over.
   record* current(child_index child, std::uint32_t incarnation);
-  const child_spec& policy(const record& r) const { return policies_[r.policy].spec; }
+  const child_options& policy(const record& r) const { return policies_[r.policy].spec; }
   /// Most children have one of a few specs, which is kept once.
-  std::uint32_t share(child_spec policy);
+  std::uint32_t share(child_options policy);
   /// Every change of state goes through here, for the counts.
   void set(record& r, child_state state);
   trouble& trouble_of(record& r);

@@ -203,7 +203,7 @@ detail::failure_row& decision::row_of(record& r) {
 
 /// Null while the child may be retried, or is parked.
 cause_ptr decision::out_of_tries(child_index child, const exit_reason& reason) {
-  const child_spec& spec = policy(children_[child]);
+  const child_options& spec = policy(children_[child]);
   detail::failure_row& row = row_of(children_[child]);
   if (row.add(spec.backoff)) return nullptr;
   row.parked = spec.park;
@@ -214,7 +214,7 @@ cause_ptr decision::out_of_tries(child_index child, const exit_reason& reason) {
                     : remedy_for(reason, names_);
   return make_cause("child " + id(child) + " has failed " + std::to_string(row.length) +
                         " times in a row, and its backoff allows " +
-                        std::to_string(spec.backoff.tries) + " tries" + remedy,
+                        std::to_string(spec.backoff.max_attempts) + " tries" + remedy,
                     {}, 0, as_cause(child, reason));
 }
 
@@ -236,7 +236,7 @@ void decision::put_off(child_index child, time now, actions& out) {
 void decision::begin_pause(child_index child, time now, actions& out) {
   record& r = children_[child];
   detail::failure_row& row = row_of(r);
-  const backoff& b = policy(r).backoff;
+  const retry_options& b = policy(r).backoff;
   const auto act = [&out](action::kind what, child_index of, std::uint32_t incarnation) -> action& {
     return out.emplace_back(action{.what = what, .child = of, .incarnation = incarnation});
   };
@@ -250,7 +250,7 @@ void decision::begin_pause(child_index child, time now, actions& out) {
       act(action::kind::clear, c, children_[c].incarnation).drop_mailbox = true;
   }
   const std::uint64_t chance = drawn(chance_, std::uint64_t{child} << 32 | r.incarnation);
-  const time pause = row.parked ? detail::pause_after({b.most, b.most, 1}, 1, chance)
+  const time pause = row.parked ? detail::pause_after({b.max_delay, b.max_delay, 1}, 1, chance)
                                 : detail::pause_after(b, row.length, chance);
   row.waits(now, pause);
   r.armed = deadline_kind::pause;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/backoff.hpp>
 #include <coppice/actors/exit_reason.hpp>
+#include <coppice/actors/retry.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -22,16 +22,16 @@ struct failure_row {
   /// An incarnation has ended after running for `up`. One that did useful work resets the failure
   /// count. The event that it was handling when it ended by itself does not count as work, because
   /// it may have caused the failure.
-  void ended(const backoff& b, std::chrono::milliseconds up, const exit_reason& why,
+  void ended(const retry_options& b, std::chrono::milliseconds up, const exit_reason& why,
              std::uint64_t handled_in_all) noexcept {
     const std::uint64_t more = handled_in_all - handled;
     const std::uint64_t suspected = why.what() == exit_reason::kind::killed ? 0 : 1;
     handled = handled_in_all;
     has_served = more > 0 || up >= std::chrono::seconds{1};
-    if (more > suspected || up >= b.most) length = 0;
+    if (more > suspected || up >= b.max_delay) length = 0;
   }
   /// Counts a failure. False: it exceeds the limit.
-  bool add(const backoff& b) noexcept { return ++length <= b.tries; }
+  bool add(const retry_options& b) noexcept { return ++length <= b.max_attempts; }
   void waits(std::chrono::milliseconds now, std::chrono::milliseconds pause) noexcept {
     if (!away) since = now;
     away = true;

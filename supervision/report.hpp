@@ -21,7 +21,7 @@ class supervisor_report {
  public:
   supervisor_report(report_context context, const exit_reason& why,
                     const detail::cell& of_supervisor, const detail::cell* of_child,
-                    const child_spec* of_spec, std::uint32_t of_incarnation) noexcept
+                    const child_options* of_spec, std::uint32_t of_incarnation) noexcept
       : about(context),
         reason(why),
         incarnation(of_incarnation),
@@ -32,7 +32,7 @@ class supervisor_report {
   report_context about;
   const exit_reason& reason;
   std::uint32_t incarnation;  ///< the child's
-  const child_spec* spec;     ///< the child's, without its id; null: about the supervisor itself
+  const child_options* spec;  ///< the child's, without its id; null: about the supervisor itself
 
   std::string supervisor() const;
   /// The child's path; empty if the report is about the supervisor itself.
@@ -62,8 +62,8 @@ std::string to_text(const missing_child& child);
 
 /// What becomes of a child with a backoff, besides the reports of its failures.
 enum class backoff_step : std::uint8_t {
-  waits,       ///< for its restart
-  parked,      ///< its tries are used up; told once, however often it is tried then
+  waits,  ///< for its restart
+  parked,  ///< its tries are used up; told once, however often it is tried then
   runs_again,  ///< after either
 };
 

@@ -14,16 +14,16 @@ result<cell_ptr> spawn_owned(cell& parent, const spawn_child_options& options,
   const result<owned_children*> siblings = owned_children::for_spawning(parent);
   if (!siblings) return siblings.error();
   owned_children& all = **siblings;
-  child_spec spec{.id = options.id ? *options.id : all.next_free_number(),
-                  .restart = options.restart,
-                  .shutdown = options.shutdown,
-                  .start_deadline = options.start_deadline,
-                  .capacity = options.capacity,
-                  .overflow = options.overflow,
-                  .own_thread = options.own_thread,
-                  .mailbox_bytes = options.mailbox_bytes,
-                  .backoff = options.backoff,
-                  .park = options.park};
+  child_options spec{.id = options.id ? *options.id : all.next_free_number(),
+                     .restart = options.restart,
+                     .shutdown = options.shutdown,
+                     .start_deadline = options.start_deadline,
+                     .capacity = options.capacity,
+                     .overflow = options.overflow,
+                     .own_thread = options.own_thread,
+                     .mailbox_bytes = options.mailbox_bytes,
+                     .backoff = options.backoff,
+                     .park = options.park};
   if (const result<void> valid = all.check_spec(spec); !valid) return valid.error();
   result<cell_ptr> made = all.make(spec, options.id.has_value(), type, made_by);
   if (made) all.start(*made, spec, options.id.has_value());

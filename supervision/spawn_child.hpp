@@ -6,9 +6,6 @@
 ///
 /// The children stop after the parent's `stopping`, and before its destructor. Only the parent
 /// itself may call these functions. See docs/concepts/children.md.
-///
-/// Programs of earlier releases may use these names themselves, so the headers of those releases
-/// must not include this one.
 
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/retry.hpp>
@@ -32,13 +29,13 @@ struct spawn_child_options {
   /// Any other child restarts alone, 3 times in 5 s or by its `backoff`. Beyond that, the parent
   /// exits with `exhausted`.
   coppice::restart restart = temporary;
-  coppice::shutdown shutdown = child_spec{}.shutdown;
-  std::chrono::milliseconds start_deadline = child_spec{}.start_deadline;
-  std::uint32_t capacity = child_spec{}.capacity;
+  coppice::shutdown shutdown = child_options{}.shutdown;
+  std::chrono::milliseconds start_deadline = child_options{}.start_deadline;
+  std::uint32_t capacity = child_options{}.capacity;
   bool own_thread = false;
   retry_options backoff = no_backoff;
   bool park = false;
-  coppice::overflow overflow = child_spec{}.overflow;
+  coppice::overflow overflow = child_options{}.overflow;
   std::uint64_t mailbox_bytes = 0;
 };
 

@@ -4,9 +4,6 @@
 /// @file
 /// Owned subtrees: a supervision tree that an actor starts, and that ends with its incarnation. A
 /// singleton, a keyed actor or a replica that owns one fails over as a whole tree.
-///
-/// Programs of earlier releases may use this name themselves, so the headers of those releases must
-/// not include this one.
 
 #include <coppice/supervision/children.hpp>
 #include <coppice/supervision/detail/owned_subtree.hpp>

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/spec.hpp>
 
+#include <coppice/supervision/options.hpp>
+
 #include <algorithm>
 
 namespace coppice {
@@ -84,7 +86,7 @@ std::string to_string(const shutdown& how) {
   return std::to_string(how.deadline().count()) + " ms";
 }
 
-result<void> validate(const child_spec& spec) {
+result<void> validate(const child_options& spec) {
   if (spec.id.empty()) return invalid("a child has no id: give it one, as in {.id = \"checkout\"}");
   if (spec.id.size() > longest_id)
     return invalid("the child id that begins with \"" + spec.id.substr(0, 16) + "\" has " +
@@ -118,7 +120,7 @@ result<void> validate(const child_spec& spec) {
   return validate(spec.backoff, child() + "its backoff");
 }
 
-result<void> validate(const child_spec& spec, const supervisor_spec& of) {
+result<void> validate(const child_options& spec, const supervisor_spec& of) {
   const auto child = [&spec] { return "child \"" + spec.id + "\": "; };
   if (spec.park && of.strategy != strategy::one_for_one &&
       of.strategy != strategy::simple_one_for_one)
@@ -137,10 +139,10 @@ result<void> validate(const child_spec& spec, const supervisor_spec& of) {
   return {};
 }
 
-result<void> validate(const dynamic_spec& spec) {
+result<void> validate(const dynamic_options& spec) {
   constexpr std::uint32_t most_children = 10'000'000;
   if (auto own = validate(spec.own); !own) return own;
-  child_spec child = spec.child;
+  child_options child = spec.child;
   child.id = "of " + spec.own.id;
   if (child.id.size() > longest_id) child.id.resize(longest_id);
   if (auto like = validate(child); !like) return like;
@@ -151,33 +153,35 @@ result<void> validate(const dynamic_spec& spec) {
   if (spec.child.significant)
     return invalid("child \"" + spec.own.id +
                    "\": a dynamic supervisor's children cannot be significant: they come and go");
-  if (spec.most < 1 || spec.most > most_children)
-    return invalid("child \"" + spec.own.id + "\": `max_children` (`most`) is " +
-                   std::to_string(spec.most) + ": choose 1 to " + std::to_string(most_children));
+  if (spec.max_children < 1 || spec.max_children > most_children)
+    return invalid("child \"" + spec.own.id + "\": `max_children` is " +
+                   std::to_string(spec.max_children) + ": choose 1 to " +
+                   std::to_string(most_children));
   return {};
 }
 
-result<void> validate(const group_spec& spec) {
+result<void> validate(const group_options& spec) {
   constexpr std::uint32_t most_copies = 1'000;
-  if (auto own = validate(child_spec{.id = spec.id}); !own) return own;
+  if (auto own = validate(child_options{.id = spec.id}); !own) return own;
   const std::string group = "group \"" + spec.id + "\": ";
-  if (spec.copies < 1 || spec.copies > most_copies)
-    return invalid(group + "`replicas` (`copies`) is " + std::to_string(spec.copies) +
-                   ": choose 1 to " + std::to_string(most_copies));
-  if (spec.in_hand > largest_capacity)
-    return invalid(group + "`max_in_flight` (`in_hand`) is " + std::to_string(spec.in_hand) +
+  if (spec.replicas < 1 || spec.replicas > most_copies)
+    return invalid(group + "`replicas` is " + std::to_string(spec.replicas) + ": choose 1 to " +
+                   std::to_string(most_copies));
+  if (spec.max_in_flight > largest_capacity)
+    return invalid(group + "`max_in_flight` is " + std::to_string(spec.max_in_flight) +
                    ": choose 1 to " + std::to_string(largest_capacity) + ", or 0 for any number");
-  if (spec.max_copies != 0 && (spec.max_copies < spec.copies || spec.max_copies > most_copies))
-    return invalid(group + "`max_replicas` (`max_copies`) is " + std::to_string(spec.max_copies) +
-                   ": choose " + std::to_string(spec.copies) + " (`replicas`) to " +
+  if (spec.max_replicas != 0 &&
+      (spec.max_replicas < spec.replicas || spec.max_replicas > most_copies))
+    return invalid(group + "`max_replicas` is " + std::to_string(spec.max_replicas) + ": choose " +
+                   std::to_string(spec.replicas) + " (`replicas`) to " +
                    std::to_string(most_copies) + ", or 0 for a fixed size");
   if (auto wait = validate_max_wait(group, spec.max_wait); !wait) return wait;
   constexpr std::uint32_t most_actors = 1'000'000;
-  if (spec.most < 1 || spec.most > most_actors)
-    return invalid(group + "`capacity` (`most`) is " + std::to_string(spec.most) +
-                   ": choose 1 to " + std::to_string(most_actors));
-  if (!within(spec.idle, milliseconds{100}))
-    return invalid(group + range("`passivate_after` (`idle`)", spec.idle, milliseconds{100}));
+  if (spec.capacity < 1 || spec.capacity > most_actors)
+    return invalid(group + "`capacity` is " + std::to_string(spec.capacity) + ": choose 1 to " +
+                   std::to_string(most_actors));
+  if (!within(spec.passivate_after, milliseconds{100}))
+    return invalid(group + range("`passivate_after`", spec.passivate_after, milliseconds{100}));
   if (spec.child.restart == restart::temporary)
     return invalid(group +
                    "its replicas are temporary, but a replica that ends is always restarted: make "
@@ -188,7 +192,7 @@ result<void> validate(const group_spec& spec) {
     return invalid(group + "`idempotency_ttl` is " + std::to_string(spec.idempotency_ttl.count()) +
                    " ms: choose 1000 ms to " + std::to_string(longest_life.count()) +
                    " ms (10 years)");
-  const child_spec first = detail::copy_spec(spec, 1);
+  const child_options first = detail::copy_spec(spec, 1);
   if (auto like = validate(first); !like)
     return invalid(group + "for its replicas, " + like.error().why()->what);
   if (auto like = validate(first, supervisor_spec{}); !like)
@@ -196,19 +200,19 @@ result<void> validate(const group_spec& spec) {
   return {};
 }
 
-result<void> validate(const guard_spec& spec) {
+result<void> validate(const guard_options& spec) {
   constexpr std::uint32_t most_per_second = 100'000;
-  if (auto own = validate(child_spec{.id = spec.id}); !own) return own;
+  if (auto own = validate(child_options{.id = spec.id}); !own) return own;
   const std::string guard = "guard \"" + spec.id + "\": ";
   if (spec.retry != no_backoff)
     if (auto retry = validate(spec.retry, guard + "its retry"); !retry) return retry;
   if (spec.breaker != no_backoff)
     if (auto breaker = validate(spec.breaker, guard + "its breaker"); !breaker) return breaker;
-  if (spec.each != milliseconds{0} && !within(spec.each, milliseconds{1}))
-    return invalid(range(guard + "`attempt_timeout` (`each`)", spec.each, milliseconds{1}) +
+  if (spec.attempt_timeout != milliseconds{0} && !within(spec.attempt_timeout, milliseconds{1}))
+    return invalid(range(guard + "`attempt_timeout`", spec.attempt_timeout, milliseconds{1}) +
                    ", or 0 to use the rest of the caller's deadline");
-  if (spec.in_hand > largest_capacity)
-    return invalid(guard + "`max_in_flight` (`in_hand`) is " + std::to_string(spec.in_hand) +
+  if (spec.max_in_flight > largest_capacity)
+    return invalid(guard + "`max_in_flight` is " + std::to_string(spec.max_in_flight) +
                    ": choose 1 to " + std::to_string(largest_capacity) + ", or 0 for any number");
   if (spec.per_second > most_per_second)
     return invalid(guard + "`per_second` is " + std::to_string(spec.per_second) + ": choose 1 to " +
@@ -216,22 +220,22 @@ result<void> validate(const guard_spec& spec) {
   return validate_max_wait(guard, spec.max_wait);
 }
 
-result<void> validate(const queue_spec& spec) {
+result<void> validate(const queue_options& spec) {
   constexpr std::uint64_t most_events = 100'000'000, lanes = 32;
-  if (auto own = validate(child_spec{.id = spec.id}); !own) return own;
+  if (auto own = validate(child_options{.id = spec.id}); !own) return own;
   const std::string queue = "queue \"" + spec.id + "\": ";
   if (auto retry = validate(spec.retry, queue + "its retry"); !retry) return retry;
-  if (!within(spec.each, milliseconds{10}))
-    return invalid(queue + range("`attempt_timeout` (`each`)", spec.each, milliseconds{10}));
-  if (spec.life < milliseconds{1'000} || spec.life > longest_life)
-    return invalid(queue + "`time_to_live` (`life`) is " + std::to_string(spec.life.count()) +
+  if (!within(spec.attempt_timeout, milliseconds{10}))
+    return invalid(queue + range("`attempt_timeout`", spec.attempt_timeout, milliseconds{10}));
+  if (spec.time_to_live < milliseconds{1'000} || spec.time_to_live > longest_life)
+    return invalid(queue + "`time_to_live` is " + std::to_string(spec.time_to_live.count()) +
                    " ms: choose 1000 ms to " + std::to_string(longest_life.count()) +
                    " ms (10 years)");
-  if (spec.in_hand < 1 || spec.in_hand > largest_capacity)
-    return invalid(queue + "`max_in_flight` (`in_hand`) is " + std::to_string(spec.in_hand) +
+  if (spec.max_in_flight < 1 || spec.max_in_flight > largest_capacity)
+    return invalid(queue + "`max_in_flight` is " + std::to_string(spec.max_in_flight) +
                    ": choose 1 to " + std::to_string(largest_capacity));
-  if (spec.most < lanes || spec.most > most_events)
-    return invalid(queue + "`capacity` (`most`) is " + std::to_string(spec.most) + ": choose " +
+  if (spec.capacity < lanes || spec.capacity > most_events)
+    return invalid(queue + "`capacity` is " + std::to_string(spec.capacity) + ": choose " +
                    std::to_string(lanes) + " to " + std::to_string(most_events));
   if (spec.report_after < milliseconds{1} || spec.report_after > longest_life)
     return invalid(queue + "`report_after` is " + std::to_string(spec.report_after.count()) +
@@ -240,13 +244,19 @@ result<void> validate(const queue_spec& spec) {
   return {};
 }
 
-queue_spec detail::as_queue(const inbox_spec& inbox, std::string id, std::string role) {
-  return {std::move(id), std::move(role), inbox.retry, inbox.each,
-          longest_life,  inbox.in_hand,   inbox.most,  inbox.report_after};
+queue_options detail::as_queue(const inbox_options& inbox, std::string id, std::string role) {
+  return {.id = std::move(id),
+          .role = std::move(role),
+          .retry = inbox.retry,
+          .max_in_flight = inbox.max_in_flight,
+          .capacity = inbox.capacity,
+          .attempt_timeout = inbox.attempt_timeout,
+          .time_to_live = longest_life,
+          .report_after = inbox.report_after};
 }
 
-child_spec detail::copy_spec(const group_spec& spec, std::uint32_t number) {
-  child_spec copy = spec.child;
+child_options detail::copy_spec(const group_options& spec, std::uint32_t number) {
+  child_options copy = spec.child;
   copy.id = std::to_string(number);
   if (copy.backoff == no_backoff) copy.backoff = {};
   copy.park = true;

@@ -185,7 +185,7 @@ void supervisor::build() {
                            "the strategy simple_one_for_one is for children made from a template: "
                            "add them with children::dynamic",
                            path()}};
-  for (const child_spec& spec : all.specs_)
+  for (const child_options& spec : all.specs_)
     if (const auto valid = validate(spec, all.spec_); !valid) throw bad_result{valid.error()};
   book.end_former(exit_reason::shutdown("omitted after its supervisor's restart"));
   if (all.ignored_) {
@@ -396,7 +396,7 @@ void supervisor::deadlines_passed() {
     const bool is_start = due->which == deadline_kind::start;
     milliseconds at = due->at;
     if (overlaps_ && mind_->busy() && (is_start || due->which == deadline_kind::shutdown)) {
-      const child_spec& spec = mind_->spec(due->child);
+      const child_options& spec = mind_->spec(due->child);
       at = detail::attachment::of<replica_progress>(*cell_).last_finished +
            (is_start ? spec.start_deadline : spec.shutdown.deadline());
     }

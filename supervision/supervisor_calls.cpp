@@ -126,7 +126,7 @@ void supervisor::close(const action& a) {
   }
 }
 
-void supervisor::add_and_start(const detail::child_maker& maker, const child_spec& spec,
+void supervisor::add_and_start(const detail::child_maker& maker, const child_options& spec,
                                std::string_view id, detail::open_call call, bool stays) {
   detail::address_book::entry made;
   try {
@@ -153,10 +153,11 @@ void supervisor::add_and_start(const detail::child_maker& maker, const child_spe
 }
 
 void supervisor::start_numbered(const detail::child_maker& maker, detail::open_call call) {
-  if (mind_->size() >= dynamic_->most) {
+  if (mind_->size() >= dynamic_->max_children) {
     const error full{
         errc::limit,
-        "it has " + std::to_string(dynamic_->most) + " children, and may not have more", path()};
+        "it has " + std::to_string(dynamic_->max_children) + " children, and may not have more",
+        path()};
     if (!call.waiting) return;
     call.waiting->stage = detail::request_stage::waiting;
     detail::answer_failed(call.waiting, full.code(), full.why());
@@ -173,7 +174,7 @@ child_index supervisor::start_named(const detail::child_maker& maker, std::strin
   return at;
 }
 
-child_index supervisor::start_added(const detail::child_maker& maker, const child_spec& spec) {
+child_index supervisor::start_added(const detail::child_maker& maker, const child_options& spec) {
   const child_index at = mind_->next_index();
   add_and_start(maker, spec, spec.id, {}, true);
   return child_at(at) ? at : no_child;
@@ -256,13 +257,13 @@ child_counts supervisor::on(const count_children&) {
   return {n.specs, n.active, n.supervisors, n.workers};
 }
 
-result<child_spec> supervisor::on(const get_childspec& call) {
+result<child_options> supervisor::on(const get_childspec& call) {
   const child_index at = find(call.id, call.child);
   if (at == no_child) {
     if (was_ours(call.id, call.child)) return dynamic_->child;
     return refusal(errc::not_found, name_of(call.id, call.child));
   }
-  child_spec spec = mind_->spec(at);
+  child_options spec = mind_->spec(at);
   spec.id = cell_of(at).id();
   return spec;
 }

@@ -73,7 +73,7 @@ batch(cluster cluster configuration liveness_suspended members silent supervisor
       crowds channel_threads)
 
 batch(http api api_modes metrics public_address target websocket_state)
-batch(http client door hostile server stream tls trouble fetch overload protocol origins buffers lifecycle)
+batch(http client listener hostile server stream tls trouble fetch overload protocol origins buffers lifecycle)
 
 batch(engines broker broker_outages broker_words health https release shard_catalog)
 batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_pager etcd_scan

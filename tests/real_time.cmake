@@ -32,7 +32,7 @@ real_time_files(command backup bring_up failure_views load modes output pids rem
 real_time_files(config kafka mutation)
 real_time_files(dashboard nodes)
 real_time_files(durable cluster durable)
-real_time_files(http buffers client door fetch hostile lifecycle origins overload protocol server
+real_time_files(http buffers client fetch hostile lifecycle listener origins overload protocol server
                 stream tls trouble)
 real_time_files(ownership blocking eight_workers subtree_races)
 real_time_files(process external faults isolated throwing_move)

@@ -13,7 +13,7 @@
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/durable/index.hpp>
 #include <coppice/runtime/durable/journal.hpp>
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
@@ -243,12 +243,12 @@ extern "C" [[gnu::visibility("default")]] int fdatasync(int fildes) {
 int main(int argc, char** argv) {
   using namespace aged;
   coppice::program service{"aged", "Counters, journals and a queue."};
-  http::door_options listener;
+  http::listener_options listener;
   listener.deadline = 2min;  // for /each
   std::uint64_t ttl_seconds = 86'400, interval_seconds = 0;
   bool has_index = false;
   service.flag("--index", has_index, "adds an index of the devices");
-  service.option("--door", listener.address, "the address of the HTTP listener");
+  service.option("--listen", listener.address, "the address of the HTTP listener");
   service.option("--ttl", ttl_seconds, "the lifetime of idempotency keys, in seconds");
   service.option("--interval", interval_seconds, "the longest pause of a job, in seconds");
   service.option("--flush-delay", flush_delay_ms, "slows each flush of a file, in milliseconds");
@@ -264,6 +264,7 @@ int main(int argc, char** argv) {
     const auto devices = top.keyed<device>("devices");
     if (has_index) top.index<device, &total::value>("by-value", devices);
     const auto queue = top.queue({.id = "credits"}, ref<credit>{counters});
-    top.add<http::door>("listener", listener, top.add<front>("front", counters, devices, queue));
+    top.add<http::listener>("listener", listener,
+                            top.add<front>("front", counters, devices, queue));
   });
 }

@@ -9,7 +9,7 @@
 
 #include "actor_sampler.hpp"
 
-#include <coppice/runtime/groups/durable.hpp>
+#include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/node/node.hpp>

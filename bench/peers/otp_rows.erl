@@ -141,7 +141,7 @@ bytes() ->
 
 start_children(Supervisor, First, Last) ->
     lists:foreach(fun(Number) ->
-                      {ok, _} = supervisor:start_child(Supervisor, child_spec(Number, none))
+                      {ok, _} = supervisor:start_child(Supervisor, child_options(Number, none))
                   end,
                   lists:seq(First, Last)),
     %% What the starts left behind is not a child's cost.
@@ -151,7 +151,7 @@ start_children(Supervisor, First, Last) ->
 %% A binary of 12 characters: a string would take 192 bytes.
 child_id(Number) -> iolist_to_binary(io_lib:format("child-~6..0b", [Number])).
 
-child_spec(Number, Tester) ->
+child_options(Number, Tester) ->
     #{id => child_id(Number), start => {?MODULE, start_worker, [Tester]}, restart => permanent}.
 
 %% ---- restart_1
@@ -260,7 +260,7 @@ restart_all(Left, First, Count) ->
 
 init({children, Numbers, Tester}) ->
     {ok, {#{strategy => one_for_one, intensity => 1000000000, period => 1},
-          [child_spec(Number, Tester) || Number <- Numbers]}};
+          [child_options(Number, Tester) || Number <- Numbers]}};
 init({numbered, Strategy, Count, Tester}) ->
     {ok, {#{strategy => Strategy, intensity => 1000000000, period => 1},
           [#{id => child_id(Number), start => {?MODULE, start_worker, [Tester, Number]}}

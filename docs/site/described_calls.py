@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Rewrites the classes that every program uses, so that their pages follow docs/reference.md.
 
-Their headers also declare the calls of earlier releases, and overloads that only explain a mistake.
-The staged class omits those, and describes each remaining call with its row of the reference.
+Their headers also declare overloads that only explain a mistake. The staged class omits those, and
+describes each remaining call with its row of the reference.
 """
 import posixpath
 import re
@@ -10,7 +10,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from public_headers import ROOT
-from standard_names import BUILDER_NAMES, EARLIER_TYPES, renamed
 
 CLASSES = {"supervision/children.hpp": ("children",), "actors/actor.hpp": ("actor_base", "actor")}
 
@@ -61,20 +60,17 @@ def members_of(body: str) -> Iterator[Member]:
                 comment = code = ""
 
 
-def is_omitted(member: Member) -> bool:
-    takes_spec = any(name in EARLIER_TYPES for name in re.findall(r"\w+_spec", member.signature))
-    explains_mistake = ("class Second, class... More" in member.code
-                        or "static_assert(std::is_void_v<First>" in member.code)
-    return member.name == "single" or takes_spec or explains_mistake
+def explains_mistake(member: Member) -> bool:
+    return ("class Second, class... More" in member.code
+            or "static_assert(std::is_void_v<First>" in member.code)
 
 
 def standard_code(code: str) -> str:
-    """Also names the options' type, which the header hides in a template parameter."""
-    if options := re.search(r"(?:,\s+)?std::same_as<detail::(\w+)> Options = detail::\1", code):
-        code = renamed(code.replace(options[0], ""), {"Options": options[1]})
-        code = code.replace("  template <>\n", "")
+    """Names the types in `detail` by their public aliases."""
+    if options := re.search(r"std::same_as<detail::(\w+)> Options = detail::\1", code):
+        code = code.replace(f"  template <{options[0]}>\n", "").replace("Options", options[1])
     code = re.sub(r"detail::(?!index_)(\w+_options)", r"\1", code)
-    return renamed(code.replace("detail::mode_flag", "coppice::mode"), BUILDER_NAMES)
+    return code.replace("detail::mode_flag", "coppice::mode")
 
 
 def with_site_links(meaning: str) -> str:
@@ -88,15 +84,13 @@ def with_site_links(meaning: str) -> str:
 def examples_of(comments: str) -> str:
     """Returns the indented examples, and the line that names a further header to include."""
     blocks = re.findall(r"(?:^  ///     .*\n)+", comments, re.M)
-    examples = [renamed(block, BUILDER_NAMES) for block in blocks]
     needs = re.findall(r"^  /// Needs `#include .*\n", comments, re.M)
-    return "".join(f"  ///\n{block}" for block in examples + needs).replace(
-        "/single.hpp", "/singleton.hpp")
+    return "".join(f"  ///\n{block}" for block in blocks + needs)
 
 
 def row_for(member: Member, rows: list[Row]) -> Row:
     """A call can have two rows, of which one takes a builder."""
-    name = renamed(member.name, BUILDER_NAMES)
+    name = member.name
     named = [row for row in rows if re.match(rf"{name}\b", row.call)]
     if not named:
         raise SystemExit(f"docs/reference.md has no row for the call {name}")
@@ -110,13 +104,12 @@ def described(members: list[Member], rows: list[Row]) -> Iterator[str]:
     for member in members:
         if not member.name:
             yield member.comment + member.code
-        elif not is_omitted(member):
+        elif not explains_mistake(member):
             calls.setdefault(row_for(member, rows), []).append(member)
     for row in (row for row in rows if row in calls):
         first, *others = sorted(calls[row], key=lambda member: "string_view id" in member.signature)
         comments = "\n".join(member.comment for member in members
-                             if member.name and row_for(member, rows) == row
-                             and not member.comment.startswith("  /// The same calls with"))
+                             if member.name and row_for(member, rows) == row)
         meaning = with_site_links(row.meaning)
         yield f"  /// {meaning}\n{examples_of(comments)}{standard_code(first.code)}"
         for member in others:

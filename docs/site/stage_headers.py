@@ -11,7 +11,8 @@ from pathlib import Path
 
 from described_calls import describe_calls
 from public_headers import ROOT, old_headers, public_headers
-from standard_names import COMMENT, link_earlier_types, move_listener_types
+
+COMMENT = r"(?:^ *///.*\n)"
 
 
 def with_included(header: Path, seen: set[Path]) -> Iterator[str]:
@@ -82,17 +83,13 @@ def format_comments(text: str) -> str:
 
 
 def main(folder: Path) -> None:
-    sources = public_headers()
-    texts = {name: source.read_text() for name, source in sources.items()}
-    door, listener = "runtime/http/door.hpp", "runtime/http/listener.hpp"
-    texts[door], texts[listener] = move_listener_types(texts[door], texts[listener])
-    for name, source in sources.items():
-        text = mark_introduction(expand_aliases(describe_calls(texts[name], name), source))
+    for name, source in public_headers().items():
+        text = mark_introduction(expand_aliases(describe_calls(source.read_text(), name), source))
         if name in old_headers():
             text = describe_main_class(text, source.stem)
         copy = folder / "coppice" / name
         copy.parent.mkdir(parents=True, exist_ok=True)
-        copy.write_text(format_comments(link_earlier_types(text)))
+        copy.write_text(format_comments(text))
 
 
 if __name__ == "__main__":

@@ -8,7 +8,6 @@ int main(int argc, char** argv) {
 
   coppice::program service{"auction", "Runs auctions."};
   service.option("--listen", listener_options.address, "where the API listens");
-  service.option("--door", listener_options.address, "another name for --listen");
 
   return service.run(argc, argv, [&](coppice::children& top) {
     const auto router = auctions::build(top);

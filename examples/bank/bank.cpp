@@ -4,7 +4,6 @@
 //     curl -X POST 'http://127.0.0.1:8080/transfer?id=7&from=ann&to=bo&cents=250'
 //     curl 'http://127.0.0.1:8080/balance?account=bo'
 //     curl 'http://127.0.0.1:8080/spending?account=ann'
-#include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
 
 #include <algorithm>
@@ -155,7 +154,6 @@ int main(int argc, char** argv) {
   http::listener_options listener;
   std::uint64_t fee_ms = std::chrono::milliseconds{30 * 24h}.count();
   bank.option("--listen", listener.address, "where the API listens");
-  bank.option("--door", listener.address, "another name for --listen");
   bank.option("--fee-ms", fee_ms, "the time between two account fees", 10, fee_ms);
   return bank.run(argc, argv, [&](coppice::children& top) {
     const std::chrono::milliseconds fee_period(fee_ms);

@@ -3,7 +3,6 @@
 // leaves out the tips.
 //
 //     coppice load 'http://127.0.0.1:8080/product-{n}' --rate 400 --for 10s
-#include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
 
 #include <string>
@@ -69,7 +68,6 @@ int main(int argc, char** argv) {
   coppice::program service{"catalog", "Serves product pages."};
   http::listener_options listener;
   service.option("--listen", listener.address, "where the API listens");
-  service.option("--door", listener.address, "another name for --listen");
   return service.run(argc, argv, [&](coppice::children& top) {
     auto prices = top.replicas<database>(
         {.id = "prices", .role = "data", .replicas = 2, .max_in_flight = 1, .max_replicas = 8});

@@ -2,7 +2,6 @@
 // Accepts webhooks, stores them, and delivers them to receivers that are sometimes unavailable.
 //
 //     curl 'http://127.0.0.1:8080/?id=7&url=http://127.0.0.1:9000/' -d 'hello'
-#include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
 
 using namespace std::chrono_literals;
@@ -62,7 +61,6 @@ int main(int argc, char** argv) {
   std::uint64_t attempts = 20;
   bool inner = false;
   service.option("--listen", listener.address, "where the API listens");
-  service.option("--door", listener.address, "another name for --listen");
   service.option("--tries", attempts, "until a hook is given up", 1, 1'000);
   service.flag("--inner", inner, "delivers to addresses of this machine and network, too");
   return service.run(argc, argv, [&](coppice::children& top) {

@@ -28,7 +28,7 @@ has_no_reservations() { said=$(coppice state get stock "$1") && [[ $said == *'"o
 
 echo "Three nodes sell nails and hammers, examples/orders/cluster.toml."
 open_hall orders || fail "the nodes have not come up"
-mapfile -t doors < <(sed -n 's/.*"--door", "\(.*\)".*/\1/p' cluster.toml)
+mapfile -t doors < <(sed -n 's/.*"--listen", "\(.*\)".*/\1/p' cluster.toml)
 rate=$(((${2:-240} + 14) / 15))
 turn=0 orders=$((15 * rate)) said='' urls=()
 articles=(nails hammers) customers=(ann bo cy)

@@ -4,7 +4,7 @@
 #include "events.hpp"
 
 #include <coppice/actors/reentrant.hpp>
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 
 #include <charconv>
 #include <utility>

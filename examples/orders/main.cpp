@@ -6,7 +6,7 @@
 #include "stock.hpp"
 
 #include <coppice/actors/log.hpp>
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/topic.hpp>
@@ -22,8 +22,8 @@ class mailer : public coppice::actor<order_ended> {
 
 int main(int argc, char** argv) {
   coppice::program shop{"orders", "Takes orders and leads them to their ends."};
-  coppice::http::door_options door;
-  shop.option("--door", door.address, "where customers reach it");
+  coppice::http::listener_options door;
+  shop.option("--listen", door.address, "where customers reach it");
 
   // Every node runs these lines. Refs lead to whichever node has the actor.
   return shop.run(argc, argv, [&door](coppice::children& top) {
@@ -34,7 +34,7 @@ int main(int argc, char** argv) {
 
     // What fails together is restarted together, and apart from the rest.
     const auto payment = top.subtree("payment", [&accounts](coppice::children& below) {
-      const auto tills = below.replicas<till>({.id = "tills", .copies = 4}, accounts);
+      const auto tills = below.replicas<till>({.id = "tills", .replicas = 4}, accounts);
       return below.guard("guard", tills);
     });
 
@@ -46,6 +46,6 @@ int main(int argc, char** argv) {
     const auto orders = top.keyed<order>("orders", stock, payment, ended);
     const auto inbox = top.queue<place>("inbox", orders);
     const auto gates = top.add<gate>("gate", inbox, orders, stock, accounts);
-    top.add<coppice::http::door>({.id = "door", .backoff = {}}, door, gates);
+    top.add<coppice::http::listener>({.id = "door", .backoff = {}}, door, gates);
   });
 }

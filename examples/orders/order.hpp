@@ -34,9 +34,9 @@ class order : public coppice::durable<progress, place, forget, look_up> {
 
  private:
   /// `failed`: the shelf or the account has refused. Any other error is a failure to reach them,
-  /// and after `not_now` the queue tries again later, for up to a week.
+  /// and after `retry_later` the queue tries again later, for up to a week.
   coppice::result<coppice::done> refused_or_later(const place& p, const coppice::error& e) {
-    if (e.code() != coppice::errc::failed) return coppice::not_now(e.message());
+    if (e.code() != coppice::errc::failed) return coppice::retry_later(e.message());
     return end(p, {.state = "refused", .why = e.why()->what});
   }
   /// The result, the message and the reminder are one commit.

@@ -40,7 +40,7 @@ channel_context& channel_for(const cell& caller, const cell* feed) {
 
 }  // namespace
 
-child_spec channel_spec(std::string_view id) {
+child_options channel_spec(std::string_view id) {
   return {.id = std::string{id}, .capacity = lane::max_capacity};
 }
 

@@ -6,9 +6,6 @@
 ///
 ///     const bool is_primary = coppice::cluster_of(top).has_role("primary");   // in a builder
 ///     coppice::cluster_of(*this).follow(self());                              // in an actor
-///
-/// Programs of earlier releases may use this name themselves, so the headers of those releases must
-/// not include this one.
 
 #include <coppice/runtime/cluster/cluster.hpp>
 #include <coppice/supervision/children.hpp>

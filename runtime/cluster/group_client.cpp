@@ -189,7 +189,7 @@ class group_client final : public supervisor {
     kind_ = kind;
     if (kind == group_kind::replicas)
       add_router<group>(builder{&add_no_children},
-                        pool_setup{{.id = router_id(), .copies = 0}, {}});
+                        pool_setup{{.id = router_id(), .replicas = 0}, {}});
     else
       add_router<keyed_client_router>(
           kind == group_kind::singleton || kind == group_kind::durable_singleton,

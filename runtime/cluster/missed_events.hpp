@@ -3,9 +3,6 @@
 
 /// @file
 /// The notice of a channel's lost events.
-///
-/// Programs of earlier releases may use this name themselves, so the headers of those releases
-/// must not include this one.
 
 #include <coppice/actors/ref.hpp>
 

@@ -15,8 +15,7 @@
 ///     auto present = find_entries(people, "hall");           // on any node
 ///     follow_entries(*this, people, "hall");                 // sends registry_changed<online>
 ///
-/// See docs/concepts/registry.md. Programs of earlier releases may use these names themselves, so
-/// the headers of those releases must not include this one.
+/// See docs/concepts/registry.md.
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/cell_of.hpp>

@@ -3,9 +3,6 @@
 
 /// @file
 /// Committing in the middle of a durable actor's handler.
-///
-/// Programs of earlier releases may have a `commit` of their own, so the headers of those releases
-/// must not include this one.
 
 #include <coppice/runtime/durable/durable.hpp>
 

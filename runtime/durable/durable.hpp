@@ -144,8 +144,6 @@ class durable : public actor<Es...> {
     state_ = State{};
     keeper_.watch_state();
   }
-  /// The name of `commit(*this)` in earlier releases; see commit.hpp.
-  task<> save_so_far() { return keeper_.save(); }
   /// This actor's key in its group.
   const std::string& key() const noexcept { return keeper_.key(); }
 

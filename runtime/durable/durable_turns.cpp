@@ -25,7 +25,8 @@ void durable_turns::stored_types::add_remote_reply(const schema& of) {
   replies.push_back({data_role::remote_reply, &of});
 }
 
-void durable_turns::check(const cell& parent, const group_spec& spec, const stored_types& stored) {
+void durable_turns::check(const cell& parent, const group_options& spec,
+                          const stored_types& stored) {
   refuse_in_subtree(parent, "group", spec.id);
   durable_registry& registry = durable_registry::of(parent.home());
   if (!registry.open_store)
@@ -56,7 +57,8 @@ void durable_turns::check(const cell& parent, const group_spec& spec, const stor
   if (!stored.collections.empty()) start_row_sweeper(parent.home());
 }
 
-void durable_turns::declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic) {
+void durable_turns::declare(cell& group, const group_options& spec, bool is_singleton,
+                            bool is_topic) {
   using enum receiver::kind;
   durable_registry::of(group.home())
       .declare(spec.id, {.what = is_topic       ? topic

@@ -241,8 +241,7 @@ task<> persister::end_if_refused() {
 }
 
 task<> persister::save() {
-  if (!in_turn())
-    throw std::logic_error{"`commit` (`save_so_far`) can be called only in a handler"};
+  if (!in_turn()) throw std::logic_error{"`commit` can be called only in a handler"};
   if (!turn_.may_save)
     throw std::logic_error{
         "a handler of `activity_result`, `connected` or `disconnected` cannot `commit`; `deliver` "

@@ -165,7 +165,7 @@ ref<> durable_registry::index_named(const std::string& id) const {
 
 void durable_registry::declare(const std::string& id, receiver what) {
   what.backlog = backlog_of(what.address->home(), id);
-  what.backlog->limit = what.queue.most;
+  what.backlog->limit = what.queue.capacity;
   what.at = shards().reachable;
   const auto declared = std::make_shared<const receiver>(std::move(what));
   receiver_ptr earlier;  // destroyed without the lock

@@ -34,10 +34,10 @@ namespace coppice::http {
 class connection;
 struct response;
 
-/// Also an event: see `door`.
+/// Also an event: see `listener`.
 struct request {
-  /// GET or POST, at a door whatever it is. A HEAD is handled as a GET, and answered without its
-  /// body.
+  /// GET or POST, at a listener whatever it is. A HEAD is handled as a GET, and answered without
+  /// its body.
   std::string method;
   std::string path;    ///< decoded; valid UTF-8 without control characters
   std::map<std::string, std::string> query{};  ///< decoded; of a key that is there twice the first
@@ -208,7 +208,7 @@ class server {
 
  private:
   friend class connection;
-  friend class door;
+  friend class listener;
   struct implementation;
 
   std::unique_ptr<implementation> impl_;

@@ -2,16 +2,26 @@
 #pragma once
 
 /// @file
-/// The HTTP listener under its standard names. Programs of earlier releases may use these names
-/// themselves, so the headers of those releases must not include this one.
+/// The HTTP listener.
 
-#include <coppice/runtime/http/door.hpp>
-#include <coppice/supervision/detail/options.hpp>
+#include <coppice/actors/actor.hpp>
+#include <coppice/runtime/http/http.hpp>
+#include <coppice/supervision/options.hpp>
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
 #include <string>
+
+namespace coppice::detail {
+class admission_control;
+class metric_series;
+struct request_traits;
+}  // namespace coppice::detail
 
 namespace coppice::http {
 
@@ -41,34 +51,98 @@ struct listener_options {
   /// How far the client of a stream or WebSocket may fall behind, in addition to 4 MiB. Up to 4
   /// GiB.
   std::size_t stream_bytes = std::size_t{1024} * 1024;
-
-  operator door_options() const {
-    return {.address = address,
-            .connections = connections,
-            .in_hand = max_in_flight,
-            .body_bytes = body_bytes,
-            .deadline = deadline,
-            .max_wait = max_wait,
-            .tls_certificate = tls_certificate,
-            .tls_key = tls_key,
-            .idle_timeout = idle_timeout,
-            .stall_timeout = stall_timeout,
-            .stream_bytes = stream_bytes};
-  }
 };
 
-/// An actor that listens for HTTP requests, and asks a `ref<request>` for each response.
-///
-///     top.add<coppice::http::listener>({.id = "listener", .backoff = {}},
-///                                      coppice::http::listener_options{.address = "0.0.0.0:80"},
-///                                      greeters);
-///
-/// The class `door` describes its statuses, and how it stops.
-using listener = door;
+/// An HTTP listener's address and counters.
+struct listener_state {
+  std::string address;  ///< with the port in use
+  server_counts counted;
+  std::uint32_t in_flight = 0, waiting = 0;  ///< requests
+};
+/// Asks an HTTP listener for its address and counters.
+struct get_listener_state {
+  static constexpr auto priority = detail::never_shed;
+  using reply = listener_state;
+};
 
-/// Asks a listener for its address and its counters.
-using get_listener_state = look_at_door;
-/// The reply to `get_listener_state`: the address in use, and the counters.
-using listener_state = door_state;
+/// An internal event that a connection sends to its listener when requests have arrived.
+struct requests_arrived {};
+
+/// An HTTP listener that turns requests into asks: any actor that handles `http::request` can
+/// serve as a web service.
+///
+///     class greeter : public coppice::actor<coppice::http::request> {
+///      public:
+///       coppice::http::response on(const coppice::http::request& r) {
+///         return {.content_type = "text/plain", .body = "good day, " + r.path};
+///       }
+///     };
+///     ...
+///     const auto greeters = top.replicas<greeter>({.id = "greeters", .replicas = 4});
+///     top.add<coppice::http::listener>({.id = "listener", .backoff = {}},
+///                                      coppice::http::listener_options{}, greeters);
+///
+/// Errors map to statuses: `failed` to 400 with the handler's message, or by its `failure_kind` to
+/// 404, 409, 403 or 401; a request that was not executed and can be repeated, including `later`,
+/// to 503 with `Retry-After: 1`; an invalid value in the request to 400 or 422; a timeout to 504;
+/// most others to 500 with a number that is logged with the cause. docs/concepts/http.md has the
+/// exact rules.
+///
+/// On stop, the listener accepts no new connections, and answers each client's next request with
+/// `Connection: close`. It exits when its clients are quiet and all requests are answered, or when
+/// its `shutdown` time expires. A rolling restart behind a proxy therefore loses no request.
+///
+/// It serves HTTP/1.1, optionally over TLS. Use a reverse proxy for static files and the other
+/// needs of a public site.
+class listener : public actor<get_listener_state, requests_arrived> {
+ public:
+  /// Starts listening. If that fails, the actor's start fails with the reason.
+  listener(const listener_options& options, ref<request> to);
+  ~listener();
+
+  listener_state on(const get_listener_state&);
+  void on(const requests_arrived&);
+  task<> stopping(const exit_reason& why);
+
+ private:
+  struct arrival;
+  class handler_origins;
+  struct request_inbox;
+  struct wait_queue;
+
+  void serve();
+  void take_arrivals();
+  void drop_overdue();
+  void admit(arrival a);
+  void review_waiting(bool is_stricter);
+  bool start(arrival a);
+  void forward_preflight(arrival a);
+  void note_late_timeout();
+  void shed(const arrival& a);
+  void respond(arrival& a, result<response> outcome);
+  void answered(const way_back& to, response with);
+  response refuse(const error& why, const detail::request_traits& asked);
+
+  const listener_options options_;
+  const ref<request> to_;
+  const std::unique_ptr<const handler_origins> origins_;
+  const std::shared_ptr<request_inbox> request_inbox_;
+  const std::unique_ptr<wait_queue> waiting_requests_;
+  const std::unique_ptr<detail::admission_control> admission_;
+  detail::tick wake_at_ = 0;  ///< for the first waiting request
+  detail::tick next_review_ = 0;
+  detail::tick crowded_until_ = 0;  ///< clients were lately refused for lack of connections
+  std::optional<detail::tick> timing_out_since_;  ///< see `note_late_timeout`
+  std::uint32_t in_flight_ = 0;
+  std::uint32_t preflights_ = 0;  ///< in flight without a slot
+  std::array<detail::metric_series*, 5> answers_{};  ///< by the first digit of the status
+  std::unique_ptr<server> server_;
+};
 
 }  // namespace coppice::http
+
+namespace coppice::detail {
+dispatch_result dispatch_to_listener(void* object, node* x, cell& here);
+template <>
+inline constexpr dispatch_function dispatch_of<http::listener> = &dispatch_to_listener;
+}  // namespace coppice::detail

@@ -4,7 +4,7 @@
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/http/detail/route_check.hpp>
 #include <coppice/runtime/http/detail/route_feed.hpp>
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 
 #include <chrono>
 #include <concepts>

@@ -76,7 +76,7 @@ const char* mistake_in(const external_options& o) {
 
 }  // namespace
 
-ref<> external_builder<external_options>::add(children& to, const child_spec& spec,
+ref<> external_builder<external_options>::add(children& to, const child_options& spec,
                                               const external_options& options) {
   if (const char* const mistake = mistake_in(options))
     throw bad_result{error{errc::invalid, "external \"" + spec.id + "\": " + mistake}};

@@ -17,7 +17,7 @@ using external_options = detail::external_options;
 
 template <>
 struct detail::external_builder<external_options> {
-  static ref<> add(children& to, const child_spec& spec, const external_options& options);
+  static ref<> add(children& to, const child_options& spec, const external_options& options);
 };
 
 }  // namespace coppice

@@ -69,7 +69,7 @@ cell* isolated_group::add_to(children& to, const actor_type& group_type) && {
                                  "plugin before the node is created or the program runs"}};
   if (const char* const mistake = mistake_in(limits))
     throw bad_result{error{errc::invalid, "group \"" + spec.id + "\": " + mistake}};
-  group_spec in_node = spec;
+  group_options in_node = spec;
   in_node.child.own_thread = false;
   const auto make = [shared = std::make_shared<const isolated_group>(std::move(*this))] {
     const auto made_by =

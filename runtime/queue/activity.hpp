@@ -45,7 +45,7 @@ namespace detail {
 /// The body of `children::activity`, and the runtime's way into an `activity_ref`.
 template <class E>
 struct activity_builder {
-  static activity_ref<E> add(children& to, const queue_spec& spec, const ref<>& worker) {
+  static activity_ref<E> add(children& to, const queue_options& spec, const ref<>& worker) {
     if constexpr (checked_activity<E>())
       return activity_ref<E>{add_activity(to, spec, worker, activity_type_of<E>())};
     else return {};

@@ -10,7 +10,7 @@ namespace coppice::detail {
 
 namespace {
 
-bool runs_here(const cell& parent, const group_spec& group) {
+bool runs_here(const cell& parent, const group_options& group) {
   return context_of(parent).has_role(group.role);
 }
 
@@ -30,15 +30,15 @@ std::shared_ptr<event_broker> open_publisher(const cell& parent, const std::stri
 }
 
 /// The queue that holds outbox messages until a broker has them.
-queue_spec broker_inbox_of(const queue_spec& spec) {
-  return as_queue({.most = spec.most, .report_after = spec.report_after},
+queue_options broker_inbox_of(const queue_options& spec) {
+  return as_queue({.capacity = spec.capacity, .report_after = spec.report_after},
                   derived_id(spec.id, ".inbox"), {});
 }
 
 /// Makes a queue a receiver of outbox messages. `address`: the ref that producers hold.
-void declare_queue(const queue_spec& spec, cell& address,
+void declare_queue(const queue_options& spec, cell& address,
                    std::function<void(children&)> build_broker_inbox) {
-  queue_spec adopter = build_broker_inbox ? broker_inbox_of(spec) : spec;
+  queue_options adopter = build_broker_inbox ? broker_inbox_of(spec) : spec;
   durable_registry::of(address.home())
       .declare(spec.id, {.what = receiver::kind::queue,
                          .address = cell_ptr{&address},
@@ -47,7 +47,7 @@ void declare_queue(const queue_spec& spec, cell& address,
 }
 
 /// `receiver`: whose outbox rows the partitions adopt; empty: none.
-std::shared_ptr<delivery_limiter> make_limiter(cell& parent, const queue_spec& spec,
+std::shared_ptr<delivery_limiter> make_limiter(cell& parent, const queue_options& spec,
                                                const ref<>& consumer, const queue_type& type,
                                                std::string receiver) {
   return std::make_shared<delivery_limiter>(parent, spec, cell_ptr{detail_ref::get(consumer)},
@@ -55,7 +55,7 @@ std::shared_ptr<delivery_limiter> make_limiter(cell& parent, const queue_spec& s
                                             outbox_source{std::move(receiver)});
 }
 
-ref<> add_registered_partitions(children& to, const group_spec& group, const queue_type& type,
+ref<> add_registered_partitions(children& to, const group_options& group, const queue_type& type,
                                 const std::shared_ptr<delivery_limiter>& queue) {
   ref<> made = type.add_partitions(to, group, queue);
   cell* const partitions = detail_ref::get(made);
@@ -65,10 +65,10 @@ ref<> add_registered_partitions(children& to, const group_spec& group, const que
 
 }  // namespace
 
-group_spec partition_group(const cell& parent, const queue_spec& spec, bool has_consumer) {
+group_options partition_group(const cell& parent, const queue_options& spec, bool has_consumer) {
   refuse_in_subtree(parent, "queue", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
-  group_spec group{.id = spec.id, .role = spec.role};
+  group_options group{.id = spec.id, .role = spec.role};
   group.child.start_deadline = std::chrono::hours{1};  // a partition reads its backlog
   if (runs_here(parent, group) && !has_consumer && !spec.role.empty())
     throw bad_result{error{errc::invalid,
@@ -80,10 +80,10 @@ group_spec partition_group(const cell& parent, const queue_spec& spec, bool has_
   return group;
 }
 
-ref<> add_queue(children& to, const queue_spec& spec, const ref<>& consumer,
+ref<> add_queue(children& to, const queue_options& spec, const ref<>& consumer,
                 const queue_type& type) {
   cell& parent = *detail_ref::get(to.self());
-  group_spec group = partition_group(parent, spec, static_cast<bool>(consumer));
+  group_options group = partition_group(parent, spec, static_cast<bool>(consumer));
   auto publisher = open_publisher(parent, spec.id, type.keyed);
   if (publisher && !consumer) group.role = role_of_no_node;  // its consumer need not be a node
   auto queue = make_limiter(parent, spec, consumer, type, publisher ? std::string{} : spec.id);
@@ -99,7 +99,7 @@ ref<> add_queue(children& to, const queue_spec& spec, const ref<>& consumer,
        runs_here(parent, group)});
   declare_queue(spec, *detail_ref::get(bridge), [spec, bridge, type](children& below) {
     cell& supervisor = *detail_ref::get(below.self());
-    const queue_spec inbox = broker_inbox_of(spec);
+    const queue_options inbox = broker_inbox_of(spec);
     add_registered_partitions(below, partition_group(supervisor, inbox, true), type,
                               make_limiter(supervisor, inbox, bridge, type, spec.id));
   });

@@ -18,10 +18,10 @@ namespace {
 /// The longest delay between two probes of an unavailable consumer. A probe is one delivery.
 constexpr std::chrono::milliseconds max_probe_delay{30'000};
 
-guard_spec breaker_of(const queue_spec& q) {
-  guard_spec g;
-  g.breaker = {std::min(q.retry.first, max_probe_delay), std::min(q.retry.most, max_probe_delay),
-               1};
+guard_options breaker_of(const queue_options& q) {
+  guard_options g;
+  g.breaker = {std::min(q.retry.initial_delay, max_probe_delay),
+               std::min(q.retry.max_delay, max_probe_delay), 1};
   return g;
 }
 
@@ -33,17 +33,18 @@ std::uint64_t new_owner_id(core& home) {
                      : id;
 }
 
-metric_series& series(cell& group, const queue_spec& q, metric_kind kind, const char* name,
+metric_series& series(cell& group, const queue_options& q, metric_kind kind, const char* name,
                       const char* help) {
   return group.home().metrics.own(kind, name, help, {{"queue", q.id}});
 }
 
 }  // namespace
 
-delivery_limiter::delivery_limiter(cell& group, const queue_spec& how, cell_ptr to,
+delivery_limiter::delivery_limiter(cell& group, const queue_options& how, cell_ptr to,
                                    const event_type& what, const schema& fields, outbox_source rows)
     : spec(how),
-      progress(queue_registry::of(group.home()).track_progress(how.id, how.each.count())),
+      progress(
+          queue_registry::of(group.home()).track_progress(how.id, how.attempt_timeout.count())),
       gate_slot(group.home().attempts.slot_of(how.id)),
       path(group.path() + '/' + how.id),
       consumer(std::move(to)),
@@ -183,7 +184,7 @@ void delivery_limiter::give_back() {
 
 std::uint32_t delivery_limiter::receiver_share() {
   std::lock_guard lock{mutex_};
-  return share_of_receiver(spec.in_hand, used_);
+  return share_of_receiver(spec.max_in_flight, used_);
 }
 
 bool delivery_limiter::release_stalled() {

@@ -50,7 +50,8 @@ bool partition::return_failure(const pending_delivery& p, errc code, const std::
 
 bool partition::pending_delivery::delay_restart() {
   const std::int64_t now = home.wall_now();
-  const std::int64_t time_left = ms_of(what.event.born) + home.limiter_->spec.life.count() - now;
+  const std::int64_t time_left =
+      ms_of(what.event.born) + home.limiter_->spec.time_to_live.count() - now;
   // An activity that waited for its whole time to live would never be attempted.
   const std::int64_t delay = std::min(
       home.policy_->results()->take_restart_delay(what.event, home.here_.now()), time_left / 2);

@@ -63,7 +63,8 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
     shard_watch_ = std::make_unique<shard_watch>(*this, shards);
   record_.set_commit_hook(this);
   if (policy_->gathers_commits()) record_.always_gather();
-  if (context_of(here_).nodes > 1 && !policy_->own_capacity()) quota_.emplace(limiter_->spec.most);
+  if (context_of(here_).nodes > 1 && !policy_->own_capacity())
+    quota_.emplace(limiter_->spec.capacity);
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
   here_.home().reclaimers.add(this, [this, self = incarnation_ref{here_}] {
@@ -265,7 +266,7 @@ class partition::expired_page final : public deferred_output {
 void partition::expire_letters() {
   if (letters_.empty()) letter_expiry_.reset();
   if (here_.now() < letters_.next_expiry()) return;
-  const std::int64_t oldest = wall_now() - limiter_->spec.life.count();
+  const std::int64_t oldest = wall_now() - limiter_->spec.time_to_live.count();
   const std::int64_t deletable_from = oldest_deletable(here_.home());
   if (!may_expire(here_.home()) && context_of(here_).rules.check_clock_for_letters)
     return letters_.postpone_expiry(here_.now());

@@ -85,8 +85,8 @@ result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> ot
                                               " bytes wait for it"});
   if (!take_room())
     return refuse(error{errc::limit, "the queue is full: '" + limiter_->spec.id +
-                                         "' has reached its `capacity` (`most`) of " +
-                                         std::to_string(limiter_->spec.most) + " messages"});
+                                         "' has reached its `capacity` of " +
+                                         std::to_string(limiter_->spec.capacity) + " messages"});
   const deferral_scope forwarded;
   append(key, other ? schemas_.number_of(*other) : schemas_.own_number(), body,
          current_packed_context());
@@ -109,12 +109,12 @@ std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::str
 }
 
 // ---- the size limit -----------------------------------------------------------------------------
-// How a partition enforces `queue_spec::most`. The rule for several nodes is `queue_quota`.
+// How a partition enforces `queue_options::capacity`. The rule for several nodes is `queue_quota`.
 
 /// Counts one more message, unless the queue is full.
 bool partition::take_room() {
   const std::uint64_t here = limiter_->messages++;
-  if (quota_ ? quota_->admits(schedule_.size()) : here < limiter_->spec.most) return true;
+  if (quota_ ? quota_->admits(schedule_.size()) : here < limiter_->spec.capacity) return true;
   --limiter_->messages;
   return false;
 }
@@ -162,7 +162,7 @@ void partition::publish_size() {
 
 bool partition::has_room_for_rows() const noexcept {
   if (const auto capacity = policy_->own_capacity()) return schedule_.size() < *capacity;
-  return quota_ ? quota_->admits(schedule_.size()) : limiter_->messages < limiter_->spec.most;
+  return quota_ ? quota_->admits(schedule_.size()) : limiter_->messages < limiter_->spec.capacity;
 }
 
 partition_backlog partition::look_for_rows() {

@@ -121,7 +121,7 @@ void partition::start(std::uint64_t number, bool probe) {
 }
 
 bool partition::pending_delivery::expire(std::int64_t now) {
-  if (ms_of(what.event.born) + home.limiter_->spec.life.count() >= now ||
+  if (ms_of(what.event.born) + home.limiter_->spec.time_to_live.count() >= now ||
       home.period_of(*this) != 0)
     return false;
   const clock_trust clock = check_clock(home.here_.home());
@@ -216,7 +216,7 @@ void partition::send(std::unique_ptr<pending_delivery> owned, request* what) {
   in_flight_.push_back(&p);
   limiter_->last_numbers[names_.index()].store(state_.last, std::memory_order_relaxed);
   const event_row& e = p.what.event;
-  const tick timeout = limiter_->spec.each.count();
+  const tick timeout = limiter_->spec.attempt_timeout.count();
   call_mark mark{.from = {}, .lane = names_.name(), .event = p.number};
   // A durable worker's delivery log keeps no replies, and expects the order of the event's key.
   if (!e.caller.empty()) mark.lane = {};
@@ -321,7 +321,7 @@ void partition::on_stalled(pending_delivery& p) {
 void partition::send_followers(pending_delivery& first) {
   std::uint32_t left = schedule_.run_length(first.number);
   // An exception makes the uncommitted handlers of a run repeat, which one attempt must not cause.
-  if (left == 0 || limiter_->spec.retry.tries == 1 || search_.is_active() ||
+  if (left == 0 || limiter_->spec.retry.max_attempts == 1 || search_.is_active() ||
       ledger_.origin_of(first.number) || limiter_->outcomes.is_active(here_.now()))
     return;
   for (pending_delivery* last = &first; last && left > 0; --left) last = send_follower(*last);
@@ -339,7 +339,7 @@ partition::pending_delivery* partition::send_follower(pending_delivery& last) {
   const event_row& e = p->what.event;
   const std::int64_t age = wall_now() - ms_of(e.born);
   if (e.shape != last.what.event.shape || e.body.size() > max_body_bytes ||
-      age > limiter_->spec.life.count() || !limiter_->try_enter())
+      age > limiter_->spec.time_to_live.count() || !limiter_->try_enter())
     return nullptr;
   reader from = bounded_reader(e.body);
   request* const what = decode_delivery(e, from);

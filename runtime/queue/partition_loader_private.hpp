@@ -6,7 +6,7 @@
 #include <coppice/runtime/queue/failed_messages_private.hpp>
 #include <coppice/runtime/queue/partition_policy_private.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <cstdint>
 #include <map>
@@ -29,7 +29,7 @@ class partition_loader {
   };
 
   /// `prefix` begins the keys of all rows. The references must outlive the loader.
-  partition_loader(std::string prefix, const queue_spec& spec, const partition_policy& policy,
+  partition_loader(std::string prefix, const queue_options& spec, const partition_policy& policy,
                    block_log& blocks, std::uint32_t rows_per_page)
       : prefix_(std::move(prefix)),
         spec_(spec),
@@ -52,7 +52,7 @@ class partition_loader {
   void take_retry(std::uint64_t number, const std::string& value, tick now, std::int64_t wall_now);
 
   const std::string prefix_;
-  const queue_spec& spec_;
+  const queue_options& spec_;
   const partition_policy& policy_;
   block_log& blocks_;
   const std::uint32_t rows_per_page_;

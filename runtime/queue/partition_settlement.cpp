@@ -27,11 +27,11 @@ constexpr tick token_poll_ms = 100;
 
 /// A full consumer may have room at any time. Its messages are retried after a second, or more
 /// slowly if a partition would otherwise make more than some hundred retries a second.
-queue_spec for_full_consumer(queue_spec spec, std::size_t awaiting_retry) {
+queue_options for_full_consumer(queue_options spec, std::size_t awaiting_retry) {
   constexpr tick shortest = 1'000, longest = 30'000, per_message = 4;
   const std::chrono::milliseconds delay{
       std::clamp(per_message * static_cast<tick>(awaiting_retry), shortest, longest)};
-  spec.retry.most = std::min(spec.retry.most, delay);
+  spec.retry.max_delay = std::min(spec.retry.max_delay, delay);
   return spec;
 }
 
@@ -105,7 +105,7 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
     return reject(p, std::move(text));  // the worker's node runs another build
   // The handler has passed on the refusal of its own request, for which the message is not to
   // blame.
-  if (begun && limiter_->spec.retry.tries > 1 && find_cause(cause_kind::low_memory, why))
+  if (begun && limiter_->spec.retry.max_attempts > 1 && find_cause(cause_kind::low_memory, why))
     code = errc::later;
   if (begun && shard_watch_ && shard_watch_->explains(p, code, why)) code = errc::later;
   const bool killed_nodes =
@@ -137,7 +137,7 @@ bool partition::pending_delivery::is_for_successor(errc code, const cause_ptr& w
   if (!refusal) return false;
   if (code == errc::later) return true;  // the delivery itself was refused
   // The handler has run, so it repeats only while another process competes for the queue.
-  return home.limiter_->spec.retry.tries > 1 &&
+  return home.limiter_->spec.retry.max_attempts > 1 &&
          home.limiter_->outcomes.is_active(home.here_.now()) &&
          is_refused_by(*refusal, home.here_.home());
 }
@@ -255,11 +255,10 @@ void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std
 
 /// A partition that is within its share keeps its letters, however many the others have.
 void partition::limit_letters() {
-  const bool is_full = limiter_->dead_letters > limiter_->spec.most;
+  const bool is_full = limiter_->dead_letters > limiter_->spec.capacity;
   if ((is_full || !context_of(here_).rules.evict_only_when_full) &&
-      letters_.size() > limiter_->spec.most / queue_lanes)
-    delete_letter(letters_.first(),
-                  "there are more dead letters than the queue's `capacity` (`most`)");
+      letters_.size() > limiter_->spec.capacity / queue_lanes)
+    delete_letter(letters_.first(), "there are more dead letters than the queue's `capacity`");
 }
 
 void partition::store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
@@ -303,11 +302,11 @@ void partition::give_up(pending_delivery& p, errc code, bool begun, std::string 
   if (kills_process && code == errc::crashed && here_.home().screen)
     why.insert(0, here_.home().screen->recent_stalls());
   if (period_of(p) == 0) return make_dead_letter(p, code, begun, std::move(why));
-  if (p.past.tries < limiter_->spec.retry.tries) {
+  if (p.past.tries < limiter_->spec.retry.max_attempts) {
     touch();
     store_letter(++state_.last, p, code, begun, why);
     limit_letters();
-    p.past.tries = limiter_->spec.retry.tries;
+    p.past.tries = limiter_->spec.retry.max_attempts;
   }
   if (kills_process) end_search(p.number, true);
   retry_later(p, {retry_decision::kind::retry, code, kills_process}, begun, std::move(why));
@@ -352,7 +351,7 @@ void partition::take_over() {
   owns_ = true;
   const std::uint64_t before = std::exchange(state_.owner, limiter_->incarnation);
   limiter_->outcomes.on_open(names_.index(), before != 0 && before != limiter_->incarnation,
-                             here_.now(), limiter_->spec.each.count());
+                             here_.now(), limiter_->spec.attempt_timeout.count());
   std::erase_if(state_.suspects,
                 [this](const queue_suspect& s) { return !schedule_.find(s.number); });
   if (before == 0 || before == limiter_->incarnation ||
@@ -361,7 +360,8 @@ void partition::take_over() {
     return;
   }
   search_.on_crash(before, state_.last,
-                   std::min<std::size_t>(limiter_->spec.in_hand, schedule_.size()), here_.now());
+                   std::min<std::size_t>(limiter_->spec.max_in_flight, schedule_.size()),
+                   here_.now());
 }
 
 bool partition::admit_suspect(std::uint64_t number) {

@@ -24,7 +24,7 @@ std::size_t queue_policy::early_window() const {
   if (!queue_.consumer) return 0;
   const receiver_ptr consumer = durable_registry::of(here_.home()).receiver_at(*queue_.consumer);
   if (!consumer || consumer->what != receiver::kind::keyed) return 0;
-  return std::min(queue_.spec.in_hand, context_of(here_).limits.early_deliveries);
+  return std::min(queue_.spec.max_in_flight, context_of(here_).limits.early_deliveries);
 }
 
   /// The stored key orders the deliveries, and this build's key selects the consumer. If they

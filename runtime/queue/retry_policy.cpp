@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
 
-#include <coppice/actors/backoff.hpp>
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/actors/retry.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -82,7 +82,7 @@ bool is_consumer_unavailable(errc code) {
   }
 }
 
-retry_decision decide_retry(const queue_spec& spec, const retry_record& past,
+retry_decision decide_retry(const queue_options& spec, const retry_record& past,
                             const failed_delivery& failure) {
   using kind = retry_decision::kind;
   errc code = failure.code;
@@ -94,7 +94,7 @@ retry_decision decide_retry(const queue_spec& spec, const retry_record& past,
   // It is set aside, so that the next probe uses another message: its key alone may be at fault.
   if (!failure.executed && is_consumer_unavailable(code)) return {kind::consumer_unavailable, code};
   const bool exhausted =
-      failure.killed_nodes || failure.is_permanent || past.tries + 1 >= spec.retry.tries;
+      failure.killed_nodes || failure.is_permanent || past.tries + 1 >= spec.retry.max_attempts;
   return {exhausted ? kind::dead_letter : kind::retry, code};
 }
 
@@ -103,7 +103,7 @@ void add_cause(retry_record& to, queue_cause cause) {
   append_cause(to, std::move(cause), has_failed);
 }
 
-std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision how,
+std::int64_t schedule_retry(const queue_options& spec, retry_record& record, retry_decision how,
                             queue_cause cause, std::int64_t enqueued_at, std::uint64_t random,
                             reminder_timing reminder) {
   constexpr std::int64_t past_expiry = 1'000;
@@ -116,23 +116,24 @@ std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_
   record.tries += how.what == retry_decision::kind::retry;
   record.kills_process = record.kills_process || how.kills_process;
   const std::uint32_t failures = record.failures + (was_refused ? refusals_in(record) : 0);
-  std::int64_t backoff = only_waited
-                             ? std::min<std::int64_t>(busy_consumer_delay, spec.retry.most.count())
-                             : pause_after(spec.retry, std::max(failures, 1u), random).count();
+  std::int64_t backoff =
+      only_waited ? std::min<std::int64_t>(busy_consumer_delay, spec.retry.max_delay.count())
+                  : pause_after(spec.retry, std::max(failures, 1u), random).count();
   if (reminder.early_by > 0) backoff = std::min(reminder.early_by, longest_clock_wait);
   else if (how.kills_process) backoff = std::max(reminder.period, poison_delay);
   else if (reminder.period > 0)
     backoff = delay_of_periodic(reminder.period, now - enqueued_at, backoff,
-                                record.tries < spec.retry.tries);
+                                record.tries < spec.retry.max_attempts);
   // The retry after its time to live makes it a dead letter, unless the clock is suspect.
-  const std::int64_t time_left = enqueued_at + spec.life.count() + past_expiry - now;
+  const std::int64_t time_left = enqueued_at + spec.time_to_live.count() + past_expiry - now;
   const std::int64_t delay =
       std::max<std::int64_t>(time_left > 0 ? std::min(backoff, time_left) : backoff, 1);
   record.due = now + delay;
   return delay;
 }
 
-std::int64_t record_extra_failure(const queue_spec& spec, retry_record& record, queue_cause cause) {
+std::int64_t record_extra_failure(const queue_options& spec, retry_record& record,
+                                  queue_cause cause) {
   const std::int64_t delay = std::max<std::int64_t>(remaining_delay(spec, record, cause.at), 1);
   record.due = cause.at + delay;  // differs only if the clock or the queue's options have changed
   ++record.extra_failures;
@@ -147,18 +148,19 @@ std::int64_t failing_since(const retry_record& record) {
   return first == record.causes.end() ? 0 : first->at;
 }
 
-std::int64_t remaining_delay(const queue_spec& spec, const retry_record& record, std::int64_t now) {
+std::int64_t remaining_delay(const queue_options& spec, const retry_record& record,
+                             std::int64_t now) {
   const std::int64_t failed_at = record.causes.empty() ? now : record.causes.back().at;
   const std::int64_t left = record.due - std::max(now, failed_at);
   // Only a periodic reminder outlasts its attempts, and its period then replaces the backoff.
-  if (record.tries > spec.retry.tries) return left;
+  if (record.tries > spec.retry.max_attempts) return left;
   return std::min<std::int64_t>(left, longest_pause_after(spec.retry, record.failures).count());
 }
 
-std::int64_t start_wait(const queue_spec& spec, const retry_record& record, std::int64_t age) {
+std::int64_t start_wait(const queue_options& spec, const retry_record& record, std::int64_t age) {
   constexpr std::int64_t first_wait = 600'000;
-  const std::int64_t life = spec.life.count();
-  const std::int64_t usual = std::max(std::min(first_wait, life), spec.each.count());
+  const std::int64_t life = spec.time_to_live.count();
+  const std::int64_t usual = std::max(std::min(first_wait, life), spec.attempt_timeout.count());
   std::int64_t waited = 0;  // at least; the age is too low after the clock was set back
   for (const queue_cause& cause : record.causes)
     if (has_only_waited(cause))

@@ -7,7 +7,7 @@
 #include <coppice/runtime/base/detail/process_id.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/single/lease_format_private.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/lease_news_private.hpp>
 

@@ -141,14 +141,14 @@ struct address_book {
   bool is_from_builders = false;  ///< builders have added this supervisor and all above it
   std::uint64_t numbered = 0;  ///< the last one
   std::unique_ptr<blueprint> as_built;  ///< of a subtree; null: a builder runs at each start
-  std::chrono::milliseconds max_wait{0};  ///< in the children's mailboxes; see `group_spec`
+  std::chrono::milliseconds max_wait{0};  ///< in the children's mailboxes; see `group_options`
 };
 
 /// What the builder of a subtree has added. It runs once, so that the next incarnation of the
 /// supervisor is made from this. A child's arguments stay in its cell, also when that has ended.
 struct blueprint {
   struct child {
-    child_spec spec;
+    child_options spec;
     cell_ptr cell;
     address_book::shared below;  ///< of a supervisor
   };
@@ -187,13 +187,13 @@ struct supervisor_place {
   std::shared_ptr<supervision_scope> scope;
   std::shared_ptr<address_book> book;
   bool root = false;
-  std::shared_ptr<const dynamic_spec> dynamic{};  ///< null: its children are added by hand
+  std::shared_ptr<const dynamic_options> dynamic{};  ///< null: its children are added by hand
   bool named = false;  ///< dynamic children that have names, not numbers
 };
 
 /// A supervisor's own defaults: a deadline would kill it half-way through stopping its children,
 /// and their deadlines bound its start.
-child_spec as_supervisor(child_spec spec);
+child_options as_supervisor(child_options spec);
 
 }  // namespace detail
 
@@ -221,7 +221,7 @@ class supervisor
   void on(which_children call, reply_slot<child_list> slot);
   result<child_info> on(const which_child& call);
   child_counts on(const count_children& call);
-  result<child_spec> on(const get_childspec& call);
+  result<child_options> on(const get_childspec& call);
   void on(const detail::retry_restart& r);
   void on(const detail::child_ended& e);
   void on(const detail::list_on& l);
@@ -236,7 +236,7 @@ class supervisor
   child_index start_named(const detail::child_maker& maker, std::string_view id);
   /// Adds and starts a child that is restarted even if this start fails. `no_child`: it could not
   /// be created.
-  child_index start_added(const detail::child_maker& maker, const child_spec& spec);
+  child_index start_added(const detail::child_maker& maker, const child_options& spec);
   /// False: the child has not stopped yet.
   bool delete_if_stopped(child_index child);
   /// Stops a dynamic child permanently.
@@ -285,8 +285,8 @@ class supervisor
   void tell_top(child_state state) const;
   detail::cell& cell_of(child_index child) const { return *book_->cells[child]; }
 
-  void add_and_start(const detail::child_maker& maker, const child_spec& spec, std::string_view id,
-                     detail::open_call call, bool stays = false);
+  void add_and_start(const detail::child_maker& maker, const child_options& spec,
+                     std::string_view id, detail::open_call call, bool stays = false);
   child_index find(std::string_view id, const ref<>& child) const;
   bool was_ours(std::string_view id, const ref<>& child) const;
   error refusal(errc code, std::string_view id) const;
@@ -299,7 +299,7 @@ class supervisor
   std::shared_ptr<detail::supervision_scope> scope_;
   std::shared_ptr<detail::address_book> book_;
   builder build_;
-  const std::shared_ptr<const dynamic_spec> dynamic_;  ///< null: an ordinary supervisor
+  const std::shared_ptr<const dynamic_options> dynamic_;  ///< null: an ordinary supervisor
   bool root_;
   bool overlaps_ = false;
   bool told_all_ = false;  ///< to those who follow the tree: each child once, if need be
@@ -319,12 +319,12 @@ class supervisor
 
 namespace detail {
 
-cell_options options_for(const child_spec& spec) noexcept;
+cell_options options_for(const child_options& spec) noexcept;
 
 /// Makes the cell of a child: what its spec asks for of it. `made_once`: nobody makes another one
 /// of the same arguments when its address has ended.
 cell_ptr make_child(cell& parent, const actor_type& type, factory_ref made_by,
-                    const child_spec& spec, std::string_view id, std::uint32_t index,
+                    const child_options& spec, std::string_view id, std::uint32_t index,
                     bool made_once = true, std::chrono::milliseconds max_wait = {});
 
 /// A dynamic supervisor: an `E` starts a child, whose address is an `Address`.

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/groups/key_router_private.hpp>
 
-#include <coppice/actors/backoff.hpp>
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/postponable.hpp>
+#include <coppice/actors/retry.hpp>
 #include <coppice/actors/system.hpp>
 
 #include <algorithm>
@@ -22,7 +22,8 @@ using route_kind = placement::destination::kind;
 /// The limit of one group's requests that wait for a node.
 constexpr std::size_t most_waiting = 60'000;
 /// The backoff between retry rounds. Its maximum is also how long an unreachable node is avoided.
-constexpr backoff routing_backoff{std::chrono::milliseconds{1}, std::chrono::milliseconds{100}, 1};
+constexpr retry_options routing_backoff{std::chrono::milliseconds{1},
+                                        std::chrono::milliseconds{100}, 1};
 /// How long a request waits for a moving key's successor, before it is offered to the old actor.
 constexpr tick successor_wait_ms = 300;
 
@@ -46,7 +47,7 @@ keyed_group::router::router(keyed_group& of, bool runs_here, bool durable)
       registry_(spawned(of.cell_->home(), "coppice.groups")),
       ledger_(std::make_shared<group_ledger>(of.cell_, 1)),
       pending_(std::make_shared<pending_asks_by_key>()),
-      placed_(*of.cell_, *this, kind_of(of.limits_, durable), runs_here, child_spec{}.shutdown),
+      placed_(*of.cell_, *this, kind_of(of.limits_, durable), runs_here, child_options{}.shutdown),
       random_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)) {
   // Keeps requests ordered even if they return to a group that has restarted meanwhile.
   order_ = std::uint64_t{of.incarnation()} << 32;
@@ -229,7 +230,8 @@ void keyed_group::router::came_back(routed_request&& x, std::size_t from_place) 
   x.call->is_with_group();
   rounds_ = 0;  // the key's other requests may have waited for this one
   if (from_place != placement::here && x.call->found_unreachable())
-    rules().avoid(static_cast<std::uint32_t>(from_place), now() + routing_backoff.most.count());
+    rules().avoid(static_cast<std::uint32_t>(from_place),
+                  now() + routing_backoff.max_delay.count());
   if (x.call->was_lost() && x.losses > 0) placed_.note_loss();
   // A node that was itself cut off loses all connections at once, and should wait until it knows
   // the state of its peers.

@@ -145,7 +145,7 @@ void keyed_group::serve(std::string&& key, node* x) {
   } else {
     refuse(x, errc::limit,
            "the group has " + std::to_string(limits_.most) +
-               " actors, the limit set by `capacity` (`most`), and all of them are busy; raise "
+               " actors, the limit set by `capacity`, and all of them are busy; raise "
                "the limit, or let the actors stop their children when they no longer need them");
   }
 }

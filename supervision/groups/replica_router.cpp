@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/groups/replica_router_private.hpp>
 
-#include <coppice/actors/backoff.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/retry.hpp>
 #include <coppice/actors/system.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -16,7 +16,8 @@ namespace coppice::detail {
 namespace {
 
 /// How long a node is avoided after it has refused a request.
-constexpr backoff refusal_backoff{std::chrono::milliseconds{1}, std::chrono::milliseconds{100}, 1};
+constexpr retry_options refusal_backoff{std::chrono::milliseconds{1},
+                                        std::chrono::milliseconds{100}, 1};
 
 /// A pool grows only if requests wait at its own node, so it is sent as many as it can grow for.
 std::uint32_t capacity_of(const group_peer& there) {
@@ -28,21 +29,21 @@ std::uint32_t capacity_of(const group_peer& there) {
 group::router::router(group& of, const pool_setup& options)
     : group_(of),
       registry_(spawned(of.cell_->home(), "coppice.groups")),
-      ledger_(std::make_shared<group_ledger>(of.cell_, options.spec.max_copies,
+      ledger_(std::make_shared<group_ledger>(of.cell_, options.spec.max_replicas,
                                              context_of(*of.cell_).nodes > 1)),
-      in_hand_(options.spec.in_hand),
-      max_copies_(options.spec.max_copies),
+      in_hand_(options.spec.max_in_flight),
+      max_copies_(options.spec.max_replicas),
       replicas_(of, options),
-      sizer_(options.spec.copies, max_copies_, in_hand_),
+      sizer_(options.spec.replicas, max_copies_, in_hand_),
       admission_(*of.cell_, options.spec.max_wait.count(), request_source::actors),
       random_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)),
-      placed_(*of.cell_, *this, placement_kind::replicas, options.spec.copies > 0,
+      placed_(*of.cell_, *this, placement_kind::replicas, options.spec.replicas > 0,
               options.spec.child.shutdown) {
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
   if (registry_)
     registry_->send(new event_node<group_opened>({.who = detail_ref::make<group_ref>(of.cell_),
-                                                  .copies = options.spec.copies,
+                                                  .copies = options.spec.replicas,
                                                   .max_copies = max_copies_}));
 }
 
@@ -303,8 +304,7 @@ std::string group::router::why_none() const {
                                  [](const candidate& c) { return c.how != condition::out; });
   std::string text = "of " + std::to_string(copies()) + " local replicas, " + std::to_string(run) +
                      (run == 1 ? " is running" : " are running");
-  if (run > 0 && in_hand_ > 0)
-    text += ", with a `max_in_flight` (`in_hand`) of " + std::to_string(in_hand_);
+  if (run > 0 && in_hand_ > 0) text += ", with a `max_in_flight` of " + std::to_string(in_hand_);
   text += "; other nodes that run it: " + std::to_string(elsewhere_.size());
   if (drained_ > 0) text += ", and drained: " + std::to_string(drained_);
   return text;

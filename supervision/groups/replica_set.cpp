@@ -17,8 +17,8 @@ bool is_running(const cell* x) { return x && x->state() == cell_state::running; 
 }  // namespace
 
 cell* group::replica_set::at(std::size_t i) const {
-  if (i < options_.spec.copies) return group_.child_at(static_cast<child_index>(i));
-  const added_replica& r = added_[i - options_.spec.copies];
+  if (i < options_.spec.replicas) return group_.child_at(static_cast<child_index>(i));
+  const added_replica& r = added_[i - options_.spec.replicas];
   return exists(r) && !r.stopping ? r.actor.get() : nullptr;
 }
 
@@ -26,13 +26,13 @@ bool group::replica_set::is_complete() const {
   bool any = false;
   for (std::size_t i = 0; i < size_; ++i) {
     if (is_running(at(i))) any = true;
-    else if (i >= options_.spec.copies) return false;
+    else if (i >= options_.spec.replicas) return false;
   }
   return any;
 }
 
 void group::replica_set::resize(std::uint32_t size) {
-  const std::uint32_t built = options_.spec.copies;
+  const std::uint32_t built = options_.spec.replicas;
   size_ = size;
   added_.resize(std::max<std::size_t>(added_.size(), size - built));
   for (std::uint32_t i = 0; i < added_.size(); ++i) {

@@ -15,7 +15,7 @@ namespace coppice::detail {
 class group::replica_set {
  public:
   replica_set(group& of, const pool_setup& options)
-      : group_(of), options_(options), size_(options.spec.copies) {}
+      : group_(of), options_(options), size_(options.spec.replicas) {}
 
   /// The replicas that receive events.
   std::uint32_t size() const noexcept { return size_; }
@@ -24,7 +24,7 @@ class group::replica_set {
   /// Whether a replica runs, and so does each added one. If not, more of them would not help.
   bool is_complete() const;
   /// Whether surplus replicas still exist, so that `resize` has to be called again.
-  bool is_shrinking() const noexcept { return options_.spec.copies + added_.size() > size_; }
+  bool is_shrinking() const noexcept { return options_.spec.replicas + added_.size() > size_; }
 
   /// The size may stay smaller, if a replica cannot be created. A surplus replica is stopped once
   /// it has finished its work.

@@ -22,7 +22,7 @@ namespace coppice::detail {
 /// Sends requests to the target on behalf of the guard's callers, and relays the replies.
 class guard::dispatcher {
  public:
-  dispatcher(guard& of, cell_ptr to, const guard_spec& spec, reply_check is_failure);
+  dispatcher(guard& of, cell_ptr to, const guard_options& spec, reply_check is_failure);
 
   void take(request* x, const guarded_type& type);
   void pass_on(node* x) noexcept { to_->send(x); }

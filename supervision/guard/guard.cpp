@@ -25,11 +25,11 @@ std::string guard_label(const cell& guard) {
 
 }  // namespace
 
-guard::dispatcher::dispatcher(guard& of, cell_ptr to, const guard_spec& spec,
+guard::dispatcher::dispatcher(guard& of, cell_ptr to, const guard_options& spec,
                               reply_check is_failure)
     : guard_(of),
       to_(std::move(to)),
-      attempt_timeout_(spec.each.count()),
+      attempt_timeout_(spec.attempt_timeout.count()),
       is_failure_(std::move(is_failure)),
       rules_(spec),
       admission_(here(), spec.max_wait.count(), request_source::actors),
@@ -234,7 +234,7 @@ void guard::dispatcher::give_up(guarded_ask& x, errc code, std::string why, caus
 
 // ---- the actor ----------------------------------------------------------------------------------
 
-guard::guard(const ref<>& to, const guard_spec& spec, const reply_check& is_failure)
+guard::guard(const ref<>& to, const guard_options& spec, const reply_check& is_failure)
     : dispatcher_(new dispatcher{*this, cell_ptr{detail_ref::get(to)}, spec, is_failure}) {}
 
 guard::~guard() = default;

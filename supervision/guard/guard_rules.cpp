@@ -64,7 +64,7 @@ guard_rules::entry guard_rules::enter(tick now) {
   ++in_flight_;
   if (!is_breaker_open()) return entry::allowed;
   // The next probe follows this one's failure, or the maximum delay if this one never ends.
-  next_probe_ = now + spec_.breaker.most.count();
+  next_probe_ = now + spec_.breaker.max_delay.count();
   return entry::probe;
 }
 
@@ -82,11 +82,11 @@ void guard_rules::ended(tick now, bool healthy, bool probe, std::uint64_t random
 
 void guard_rules::ended_inconclusively(tick now, bool probe) noexcept {
   --in_flight_;
-  if (probe && is_breaker_open()) next_probe_ = now + spec_.breaker.first.count();
+  if (probe && is_breaker_open()) next_probe_ = now + spec_.breaker.initial_delay.count();
 }
 
 bool guard_rules::is_at_limit(tick now) const noexcept {
-  if (spec_.in_hand > 0 && in_flight_ >= spec_.in_hand) return true;
+  if (spec_.max_in_flight > 0 && in_flight_ >= spec_.max_in_flight) return true;
   return spec_.per_second > 0 && entered_.size() >= spec_.per_second &&
          entered_.front() + one_second > now;
 }
@@ -99,7 +99,8 @@ void guard_rules::note_latency(tick took) noexcept {
 }
 
 bool guard_rules::was_cut_short(tick waited, tick ran) const noexcept {
-  if (waited == 0 || (spec_.each.count() > 0 && ran >= spec_.each.count())) return false;
+  if (waited == 0 || (spec_.attempt_timeout.count() > 0 && ran >= spec_.attempt_timeout.count()))
+    return false;
   // A target that hangs must still open the breaker, although all requests wait then. An attempt
   // has had enough time with twice that of the slowest reply, or with most of the caller's time and
   // more than a reply usually takes.
@@ -109,13 +110,13 @@ bool guard_rules::was_cut_short(tick waited, tick ran) const noexcept {
 }
 
 tick guard_rules::next_entry() const noexcept {
-  const bool full = spec_.in_hand > 0 && in_flight_ >= spec_.in_hand;
+  const bool full = spec_.max_in_flight > 0 && in_flight_ >= spec_.max_in_flight;
   return full || entered_.empty() ? 0 : entered_.front() + one_second;
 }
 
 tick guard_rules::pause_before_next(std::uint32_t failures, tick now, tick until, tick last_took,
                                     std::uint64_t random_value) noexcept {
-  if (failures > spec_.retry.tries) return 0;
+  if (failures > spec_.retry.max_attempts) return 0;
   const tick pause = pause_after(spec_.retry, failures, random_value).count();
   return until - now > pause + last_took && budget_.take(now) ? pause : 0;
 }

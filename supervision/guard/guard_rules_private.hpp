@@ -3,7 +3,7 @@
 
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/actors/result.hpp>
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <algorithm>
 #include <array>
@@ -43,7 +43,7 @@ class repeat_budget {
 
 class guard_rules {
  public:
-  explicit guard_rules(const guard_spec& spec) noexcept : spec_(spec) {}
+  explicit guard_rules(const guard_options& spec) noexcept : spec_(spec) {}
 
   enum class entry : std::uint8_t {
     allowed,
@@ -86,7 +86,7 @@ class guard_rules {
                          std::uint64_t random_value) noexcept;
 
   bool is_breaker_open() const noexcept {
-    return spec_.breaker.tries > 0 && consecutive_failures_ > spec_.breaker.tries;
+    return spec_.breaker.max_attempts > 0 && consecutive_failures_ > spec_.breaker.max_attempts;
   }
   std::uint32_t in_flight() const noexcept { return in_flight_; }
   std::uint32_t consecutive_failures() const noexcept { return consecutive_failures_; }
@@ -96,7 +96,7 @@ class guard_rules {
   void allow_probe() noexcept { next_probe_ = 0; }
 
  private:
-  const guard_spec spec_;
+  const guard_options spec_;
   repeat_budget budget_;
   std::uint32_t in_flight_ = 0;
   std::deque<tick> entered_;  ///< within the last second; only with `per_second`

@@ -47,11 +47,11 @@ class owned_children::agent_actor
           --(rules.spec(c).kind == child_kind::supervisor ? n.supervisors : n.workers);
     return {n.specs, n.active, n.supervisors, n.workers};
   }
-  result<child_spec> on(const get_childspec& call) const {
+  result<child_options> on(const get_childspec& call) const {
     const access locked{all_};
     const result<child_index> at = find(call.id, call.child);
     if (!at) return at.error();
-    child_spec spec = all_.current_->rules.spec(*at);
+    child_options spec = all_.current_->rules.spec(*at);
     spec.id = all_.current_->cells[*at]->id();
     return spec;
   }

@@ -91,11 +91,11 @@ std::string owned_children::next_free_number() {
     if (std::string id = std::to_string(++last_number_); !has_named_number_ || !find(id)) return id;
 }
 
-result<void> owned_children::check_spec(const child_spec& spec) const {
+result<void> owned_children::check_spec(const child_options& spec) const {
   const result<void> valid = validate(spec);
   if (valid) return {};
   // Like a key, an id often comes from a client, which a route then answers with 400.
-  const bool is_id_valid = validate(child_spec{.id = spec.id}).has_value();
+  const bool is_id_valid = validate(child_options{.id = spec.id}).has_value();
   return error{errc::invalid, cause_of_kind(is_id_valid ? 0 : invalid_request_kind,
                                             valid.error().why()->what, owner_.path())};
 }
@@ -114,8 +114,8 @@ result<void> owned_children::check_place(const std::string& id, bool is_named) {
   return depth_.of_child(id).check(owner_);
 }
 
-result<cell_ptr> owned_children::make(const child_spec& spec, bool is_named, const actor_type& type,
-                                      factory_ref made_by) {
+result<cell_ptr> owned_children::make(const child_options& spec, bool is_named,
+                                      const actor_type& type, factory_ref made_by) {
   if (const result<void> allowed = check_place(spec.id, is_named); !allowed) return allowed.error();
   has_named_number_ = has_named_number_ || (is_named && number_in(spec.id) != 0);
   cell_options options = options_for(spec);
@@ -131,7 +131,7 @@ result<cell_ptr> owned_children::make(const child_spec& spec, bool is_named, con
   return made;
 }
 
-void owned_children::start(const cell_ptr& made, const child_spec& spec, bool is_named) {
+void owned_children::start(const cell_ptr& made, const child_options& spec, bool is_named) {
   if (busy) busy->on_spawn(*made);
   access locked{*this, false};
   if (!current_) open();

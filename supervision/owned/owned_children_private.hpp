@@ -41,14 +41,14 @@ class owned_children final : public ownership {
   /// Creates the object at the first call. Fails if `owner` may not spawn a child now.
   static result<owned_children*> for_spawning(cell& owner);
   std::string next_free_number();
-  result<void> check_spec(const child_spec& spec) const;
+  result<void> check_spec(const child_options& spec) const;
   /// Whether the id is free and the limits allow a child. `is_named`: the id is not from
   /// `next_free_number`.
   result<void> check_place(const std::string& id, bool is_named);
   /// Makes a child's cell, which the caller must pass to `start` or to `end_addresses`.
-  result<cell_ptr> make(const child_spec& spec, bool is_named, const actor_type& type,
+  result<cell_ptr> make(const child_options& spec, bool is_named, const actor_type& type,
                         factory_ref made_by);
-  void start(const cell_ptr& made, const child_spec& spec, bool is_named);
+  void start(const cell_ptr& made, const child_options& spec, bool is_named);
   /// Ends the address of a child that is down, and those of its subtree.
   static void end_addresses(cell& child, const exit_reason& why);
   cell_ptr find(std::string_view id);

@@ -27,7 +27,7 @@ result<void> owned_subtree::spawn(cell& parent, std::string_view id,
   const result<owned_children*> siblings = owned_children::for_spawning(parent);
   if (!siblings) return siblings.error();
   owned_children& all = **siblings;
-  const child_spec spec = as_supervisor({.id = std::string{id}, .restart = restart::permanent});
+  const child_options spec = as_supervisor({.id = std::string{id}, .restart = restart::permanent});
   if (const result<void> valid = all.check_spec(spec); !valid) return valid.error();
   if (!build)
     return error{

@@ -6,7 +6,7 @@
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/queue.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -187,7 +187,7 @@ int main(int argc, char** argv) {
   return service.run(argc, argv, [&](coppice::children& top) {
     load.finders = top.replicas<finder>({.id = "finders", .role = "finder"});
     load.counters = top.keyed<counter>({.id = "counters", .capacity = 1'000'000});
-    load.singleton = top.single<lone_counter>({.id = "leader", .role = "finder"});
+    load.singleton = top.singleton<lone_counter>({.id = "leader", .role = "finder"});
     load.chores = top.queue<chore>("chores", top.add<consumer>("consumer", &waits));
     for (int i = 0; i < blockers; ++i)
       top.add<blocker>("blocker-" + std::to_string(i), load.node + ".stuck");

@@ -13,7 +13,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/label.hpp>
 #include <coppice/runtime/cluster/registry.hpp>
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
@@ -200,14 +200,14 @@ class gate : public coppice::actor<coppice::interleaved<http::request>> {
 
 int main(int argc, char** argv) {
   coppice::program service{"shop", "Has something for every view of the dashboard."};
-  http::door_options door;
+  http::listener_options door;
   std::string worker_id = "importer";
-  service.option("--door", door.address, "the HTTP address");
+  service.option("--listen", door.address, "the HTTP address");
   service.option("--worker-id", worker_id, "the name of the actor that /crash crashes");
   return service.run(argc, argv, [&](coppice::children& top) {
     shop_refs shop;
     shop.prices = top.replicas<price_list>(
-        {.id = "prices", .role = "data", .copies = 2, .in_hand = 1, .max_copies = 8});
+        {.id = "prices", .role = "data", .replicas = 2, .max_in_flight = 1, .max_replicas = 8});
     top.singleton<statistics>(
         {.id = "audit", .rank = service.cluster().has_role("admin") ? 0U : 1U});
     const auto tills = top.add<coppice::registry<open_till>>("tills");
@@ -222,6 +222,6 @@ int main(int argc, char** argv) {
     shop.fragile = top.add<worker>({.id = worker_id, .backoff = {}});
     shop.sessions = top.dynamic<worker, open_session>({.own = {.id = "sessions"}});
     auto gates = top.add<gate>("gate", shop);
-    top.add<http::door>({.id = "http", .backoff = {}}, door, gates);
+    top.add<http::listener>({.id = "http", .backoff = {}}, door, gates);
   });
 }

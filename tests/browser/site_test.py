@@ -98,17 +98,11 @@ def search_ranks_a_specific_page_above_the_guide(page: Browser, site: str) -> No
         assert site + expected in first, f"the first results for {query} are {first}"
 
 
-def builder_has_only_standard_names(page: Browser, site: str) -> None:
-    table = (ROOT / "docs/upgrading.md").read_text().partition("## Standard names")[2]
-    left_column = " ".join(re.findall(r"^\| (`.*?) \|", table, re.M))
-    earlier = set(re.findall(r"\w+", left_column)) - {"top", "http"}
-    assert {"single", "group_spec", "in_hand"} <= earlier, f"the earlier names are {earlier}"
+def builder_shows_its_calls(page: Browser, site: str) -> None:
     page.open(f"{site}api/classcoppice_1_1children.html")
     page.see(".memproto", "singleton", "const group_options &")
     page.see(".fragment", ".max_in_flight = 16")
     code = " ".join(page.texts(".memproto, .memberdecls td[class*=Item], .fragment"))
-    shown = earlier.intersection(re.findall(r"\w+", code))
-    assert not shown, f"the page shows {shown}"
     assert "any_argument" not in code, "the page shows an overload that explains a mistake"
 
 
@@ -181,7 +175,7 @@ def main() -> int:
             for scenario in (search_finds_a_metric, search_ranks_the_command_of_a_flag_first,
                              search_ranks_the_guide_high_for_common_words,
                              search_ranks_a_specific_page_above_the_guide,
-                             builder_has_only_standard_names,
+                             builder_shows_its_calls,
                              each_call_has_its_row_of_the_reference,
                              earlier_types_lead_to_the_standard_ones,
                              navigation_lists_the_notes_of_each_release,

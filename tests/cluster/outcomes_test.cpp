@@ -66,12 +66,12 @@ using store_ref = ref<take, crash, count_all, forget, burn>;
 
 /// The stores `a` and `b` of a tree on beta, asked from alpha.
 struct company : stage {
-  explicit company(const child_spec& spec = {}, strategy how = one_for_one)
+  explicit company(const child_options& spec = {}, strategy how = one_for_one)
       : shop(beta.run.system(), "shop",
              [spec, how](children& s) {
                s.strategy(how);
                for (const char* id : {"a", "b"}) {
-                 child_spec own = spec;
+                 child_options own = spec;
                  own.id = id;
                  s.add<store>(own);
                }

@@ -109,7 +109,8 @@ TEST_CASE("an admin's actors ask a supervisor elsewhere for all that one at home
   CHECK(list.children[0].state == child_state::running);
   CHECK(list.children[1].kind == child_kind::supervisor);
   CHECK(c.ask(0, shop, count_children{}).value().workers == 1);
-  CHECK(c.ask(0, shop, get_childspec{"desk"}).value() == child_spec{.id = "desk", .shutdown = 3s});
+  CHECK(c.ask(0, shop, get_childspec{"desk"}).value() ==
+        child_options{.id = "desk", .shutdown = 3s});
 
   const ref<> desk = list.children[0].address;
   CHECK(c.ask(0, shop, terminate_child{.child = desk}));

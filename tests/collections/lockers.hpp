@@ -96,7 +96,7 @@ class locker : public durable<status, play, peek> {
   }
 
   task<std::string> save() {
-    auto saved = save_so_far();
+    auto saved = commit(*this);
     co_await saved;
     co_return "";
   }

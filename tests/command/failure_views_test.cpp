@@ -111,7 +111,7 @@ struct failing_shop {
   failing_shop() {
     cluster.config.nodes.resize(1);
     alpha = &cluster.start("alpha", [this](children& top) {
-      constexpr backoff once{1h, 1h, 5};
+      constexpr retry_options once{1h, 1h, 5};
       plain = top.add<teller>("teller");
       jobs = top.queue({.id = "jobs", .retry = once}, plain);
       slow = top.add<slow_teller>("slow");

@@ -44,7 +44,7 @@ struct gateway : tools::shop_cluster {
     return start(name, [this](children& top) {
       pump = top.add<device>({.id = "pump", .backoff = {1ms, 1ms, 100}});
       valve = top.add<device>({.id = "valve", .restart = temporary, .own_thread = true});
-      pool = top.replicas<device>({.id = "pool", .copies = 2});
+      pool = top.replicas<device>({.id = "pool", .replicas = 2});
     });
   }
   /// The exit code and the errors. The output goes to the file `tail`.

@@ -87,10 +87,11 @@ void play(std::uint32_t seed) {
   coppice::ref<note, read_all, remark> books;
   const auto to = s.run.system().spawn<ear>({.id = "ear"}, &told);
   s.plant([&](coppice::children& all) {
-    books = all.keyed<keeper>({.id = "books",
-                               .child = {.backoff = {.first = 1ms, .most = 5ms, .tries = 1'000}},
-                               .idle = 100ms},
-                              to);
+    books = all.keyed<keeper>(
+        {.id = "books",
+         .child = {.backoff = {.initial_delay = 1ms, .max_delay = 5ms, .max_attempts = 1'000}},
+         .passivate_after = 100ms},
+        to);
   });
   struct open {
     int number;

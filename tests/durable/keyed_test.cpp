@@ -57,7 +57,8 @@ class one : public coppice::durable<count, knock> {
 struct street : stage {
   int open = 0;
   coppice::ref<knock, ring> doors;
-  explicit street(coppice::group_spec spec = {.id = "doors", .idle = 1s, .most = 3}) {
+  explicit street(coppice::group_options spec = {
+                      .id = "doors", .passivate_after = 1s, .capacity = 3}) {
     plant([&, spec](coppice::children& all) { doors = all.keyed<door>(spec, &open); });
   }
   std::string knocked(std::string at) {
@@ -138,7 +139,9 @@ TEST_CASE("at most 10,000 events wait for an actor that is being put away") {
   };
   stage s;
   coppice::ref<knock> doors;
-  s.plant([&](coppice::children& all) { doors = all.keyed<slow>({.id = "doors", .idle = 1s}); });
+  s.plant([&](coppice::children& all) {
+    doors = all.keyed<slow>({.id = "doors", .passivate_after = 1s});
+  });
   CHECK(s.run.ask(doors, knock{"1"}));
   s.run.advance(1500ms);  // it has begun to leave
   std::vector<coppice::testing::executor::question<knock>> asked;
@@ -152,7 +155,7 @@ TEST_CASE("at most 10,000 events wait for an actor that is being put away") {
 }
 
 TEST_CASE("a keyed group that cannot be is refused") {
-  const auto refusal = [](const coppice::group_spec& spec, std::size_t nodes = 1,
+  const auto refusal = [](const coppice::group_options& spec, std::size_t nodes = 1,
                           bool with_store = true) {
     stage s;
     coppice::detail::context_of(coppice::detail::core_of(s.run.system())).nodes = nodes;
@@ -168,9 +171,9 @@ TEST_CASE("a keyed group that cannot be is refused") {
     CAPTURE(text);
     CHECK(text.find(part) != std::string::npos);
   };
-  says(refusal({.id = "a", .copies = 2}), "and `max_in_flight` (`in_hand`) are for replicas");
-  says(refusal({.id = "a", .idle = 1ms}), "`passivate_after` (`idle`)");
-  says(refusal({.id = "a", .most = 0}), "choose 1 to 1000000");
+  says(refusal({.id = "a", .replicas = 2}), "and `max_in_flight` are for replicas");
+  says(refusal({.id = "a", .passivate_after = 1ms}), "`passivate_after`");
+  says(refusal({.id = "a", .capacity = 0}), "choose 1 to 1000000");
   says(refusal({.id = "a", .child = {.own_thread = true}}), "cannot have threads of their own");
   says(refusal({.id = "a"}, 3),
        "group \"a\": its actors are spread over the nodes, and the event knock has no name");
@@ -212,7 +215,7 @@ TEST_CASE("an actor that has ended itself leaves room for others") {
   coppice::ref<knock> doors;
   s.plant([&](coppice::children& all) {
     doors = all.keyed<leaver>(
-        {.id = "doors", .child = {.restart = coppice::restart::transient}, .most = 3});
+        {.id = "doors", .child = {.restart = coppice::restart::transient}, .capacity = 3});
   });
   for (int i = 0; i < 10; ++i) {
     CAPTURE(i);
@@ -221,7 +224,7 @@ TEST_CASE("an actor that has ended itself leaves room for others") {
 }
 
 TEST_CASE("a burst of new keys finds room as long as anybody is idle") {
-  street s{{.id = "doors", .most = 300}};
+  street s{{.id = "doors", .capacity = 300}};
   for (int i = 0; i < 300; ++i) s.knocked(std::to_string(i));
   std::vector<coppice::testing::executor::question<knock>> burst;
   for (int i = 300; i < 500; ++i)
@@ -243,8 +246,9 @@ TEST_CASE("the timers of an actor go with it, and come back with the next event"
   stage s;
   coppice::ref<knock> clocks;
   // Between two ticks, because an actor that has a tick in its mailbox is not idle.
-  s.plant(
-      [&](coppice::children& all) { clocks = all.keyed<clock>({.id = "clocks", .idle = 1050ms}); });
+  s.plant([&](coppice::children& all) {
+    clocks = all.keyed<clock>({.id = "clocks", .passivate_after = 1050ms});
+  });
   CHECK(s.run.ask(clocks, knock{"1"}));
   s.run.advance(5s);
   const int first = ticks;

@@ -98,12 +98,12 @@ struct limited_site : active_keys, stage {
           "stored", &stored_keys);
       plain =
           top.keyed<tracked<coppice::actor<touch, urgent, poke, timer_due>>>("plain", &plain_keys);
-      constexpr coppice::backoff twice{1s, 1s, 2};
+      constexpr coppice::retry_options twice{1s, 1s, 2};
       jobs = top.queue<touch>({.id = "jobs", .retry = twice}, stored);
       relayed_jobs = top.queue({.id = "relayed", .retry = twice}, top.add<relay>("relay", stored));
       plain_jobs = top.queue<touch>("plain-jobs", plain);
       single = top.add<slow_receiver>("single");
-      pool = top.replicas<slow_receiver>({.id = "pool", .copies = 1, .in_hand = 1});
+      pool = top.replicas<slow_receiver>({.id = "pool", .replicas = 1, .max_in_flight = 1});
     });
   }
   void press(memory_pressure level) {

@@ -55,7 +55,7 @@ class counter : public durable<value, order> {
         with_->continued = std::move(answer);
       });
     if (o.what == step::after_save) {
-      auto saved = save_so_far();
+      auto saved = commit(*this);
       co_await saved;
     } else if (o.what == step::relay_later || o.what == step::slow_erase) {
       auto working = pause(100ms);
@@ -73,7 +73,7 @@ class counter : public durable<value, order> {
 struct counters : service, shared {
   void start() {
     plant([this](children& top) {
-      group = top.keyed<counter>({.id = "counters", .most = 100}, static_cast<shared*>(this));
+      group = top.keyed<counter>({.id = "counters", .capacity = 100}, static_cast<shared*>(this));
       guarded = top.guard("guard", group);
     });
   }

@@ -51,7 +51,7 @@ class diary : public durable<diary_state, note, get_size> {
     for (int tag = 0; tag < event.tags; ++tag) change().tags.insert(tag);
     if (event.is_refused) remind_after(*this, "", 1h, note{});  // a reminder needs a name
     if (event.saves) {
-      auto saved = save_so_far();
+      auto saved = commit(*this);
       co_await saved;
     }
     co_return done{};

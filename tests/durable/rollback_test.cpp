@@ -46,7 +46,7 @@ struct build : service {
   explicit build(store::table& all) : shared(all) {
     store.all = all;
     plant([this](children& top) {
-      tills = top.keyed<till>({.id = "tills", .most = 100});
+      tills = top.keyed<till>({.id = "tills", .capacity = 100});
       queue = top.queue<pay>("jobs", tills);
     });
   }

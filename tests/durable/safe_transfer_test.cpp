@@ -33,7 +33,7 @@ class payer : public coppice::durable<funds, transfer> {
   coppice::task<coppice::result<coppice::done>> on(const transfer& t) {
     auto asked = ask(payees_, credit{t.to, t.id, t.cents}, 5s);  // may be asked twice
     auto credited = co_await asked;
-    if (!credited) co_return coppice::not_now(credited.error().message());
+    if (!credited) co_return coppice::retry_later(credited.error().message());
     change().cents -= t.cents;  // once: the queue's deliveries are deduplicated
     co_return coppice::done{};
   }

@@ -31,7 +31,7 @@ struct look_at {
 struct spoil {
   std::string which;
   static constexpr auto key = &spoil::which;
-  static constexpr bool may_be_old = true;
+  static constexpr bool allow_stale_read = true;
   using reply = progress;
 };
 

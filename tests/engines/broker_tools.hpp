@@ -61,7 +61,7 @@ struct shop {
   }
   static coppice::ref<job> add_to(coppice::children& all, witness* by, bool handles = true) {
     const auto consumer = all.add<worker>("worker", by);
-    return all.queue<job>({.id = "jobs", .retry = {.first = 10ms, .most = 100ms}},
+    return all.queue<job>({.id = "jobs", .retry = {.initial_delay = 10ms, .max_delay = 100ms}},
                           handles ? consumer : coppice::ref<job>{});
   }
   void start(bool handles = true) {

@@ -253,7 +253,7 @@ def pod() -> None:
     for pattern, text in ((r"[\w.{}-]+:7100", f"127.0.0.1:{cluster.admin - 1}"), ("min = 2, max = 32", "min = 1, max = 1"),
                           ("0.0.0.0:8100", f"127.0.0.1:{cluster.admin}"), ("/usr/local/bin/shop", str(BUILD / AUCTION)),
                           ("0.0.0.0:8090", f"127.0.0.1:{health}"),
-                          ('--listen", "0.0.0.0:8080', f'--door", "127.0.0.1:{cluster.door}')):
+                          ('--listen", "0.0.0.0:8080', f'--listen", "127.0.0.1:{cluster.door}')):
         config = re.sub(pattern, text, config)
     cluster.shell("mkdir -p pod/config pod/secrets && cp token pod/secrets && coppice cert init pod/tls --cluster shop"
                   " && coppice cert issue pod/tls worker-0 && coppice cert revoke pod/tls")

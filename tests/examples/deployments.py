@@ -300,7 +300,7 @@ def seemingly_down() -> None:
     """--allow-down excuses neither a rejected token nor a store file that exists."""
     cluster = Lockers(nodes=1)
     cluster.edit("http_tls", 'http_token = "env:TOKEN"\nhttp_tls')
-    cluster.edit('"--door"', '"--data", "real.db", "--door"')
+    cluster.edit('"--listen"', '"--data", "real.db", "--listen"')
     cluster.environment["TOKEN"] = "a" * 40
 
     def check_fails(cause: str) -> None:

@@ -162,7 +162,7 @@ async def unusable_files() -> None:
                                "--certificate site.key --key site.key": "holds no certificate",
                                "--certificate site.crt --key root.key": "is not the key"}.items():
             run = subprocess.run(
-                [BUILD / "tests/examples/workers/https_service", "--door", "127.0.0.1:0", *flags.split()],
+                [BUILD / "tests/examples/workers/https_service", "--listen", "127.0.0.1:0", *flags.split()],
                 cwd=site.folder, env=site.environment, capture_output=True, text=True, timeout=DEADLINE)
             require(run.returncode > 0, f"{flags}: exit code {run.returncode}")
             shows(run.stdout + run.stderr, message)

@@ -43,7 +43,7 @@ class Site(Fixture):
         self.entries[name] = {
             "program": str(self.program),
             "roles": ["door" if name == "door" else "counter"],
-            "arguments": ["--door", f"127.0.0.1:{node.service_port}"]
+            "arguments": ["--listen", f"127.0.0.1:{node.service_port}"]
             if self.program.name == "orders" else ["--visitors", "8"]}
         return node
 
@@ -198,7 +198,7 @@ def test_mistakes(build: Path) -> None:
         require(incarnations([beta]) == untouched, "the restart continued after a failure")
         for command in (["start", "alpha"], ["restart"]):
             alpha.service_port = next(site.ports)
-            site.entries["alpha"]["arguments"] = ["--door", f"127.0.0.1:{alpha.service_port}"]
+            site.entries["alpha"]["arguments"] = ["--listen", f"127.0.0.1:{alpha.service_port}"]
             site.coppice(*command)
             alpha.call("GET", "/stock?article=a")
 
@@ -217,7 +217,7 @@ def test_single_node(build: Path) -> None:
             site.coppice("start", "beta", fails="from 1 to 2")
         site.coppice("restart", "--yes")
         text = (site.folder / "cluster.toml").read_text()
-        for old, new in (("--door", "--gate"), ("orders/orders", "hooks/hooks")):
+        for old, new in (("--listen", "--gate"), ("orders/orders", "hooks/hooks")):
             (site.folder / "copy.toml").write_text(text.replace(old, new))
             site.coppice("restart", "--yes", "--config", "copy.toml", fails="differs from")
         site.up.stop()

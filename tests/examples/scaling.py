@@ -121,7 +121,7 @@ def clients() -> None:
                    f'address = "127.0.0.1:{{{consecutive_ports(2)}+n}}"\n')
     with cluster:
         client = subprocess.Popen(
-            [BUILD / SERVICE, "--config", "cluster.toml", "--node", "ctl-0", "--door", f"127.0.0.1:{cluster.door + 2}"],
+            [BUILD / SERVICE, "--config", "cluster.toml", "--node", "ctl-0", "--listen", f"127.0.0.1:{cluster.door + 2}"],
             cwd=cluster.folder, env=cluster.environment, text=True, stdout=subprocess.DEVNULL, stderr=subprocess.STDOUT)
         cluster.children.append(client)
         eventually(lambda: shows(cluster.coppice("status"), "ctl-0 up"))

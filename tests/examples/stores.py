@@ -106,7 +106,7 @@ def systemd_readiness() -> None:
         alpha = cluster.nodes[0]
         alpha.process.start("env", f"NOTIFY_SOCKET={systemd.getsockname()}", ORDERS, "--config",
                             "cluster.toml", "--node", "alpha",
-                            "--door", f"127.0.0.1:{alpha.service_port}")
+                            "--listen", f"127.0.0.1:{alpha.service_port}")
         await_store(alpha, "unreachable", ready=False)
         require(not has_told_ready(), "systemd was told READY=1 without a store")
         cluster.start_store(COPPICE)
@@ -116,7 +116,7 @@ def systemd_readiness() -> None:
 def start_without_store() -> None:
     with Cluster("") as cluster:
         alpha, path = cluster.nodes[0], cluster.folder / "cluster.toml"
-        entry = f'program = "{ORDERS}"\narguments = ["--door", "127.0.0.1:{alpha.service_port}"]\n'
+        entry = f'program = "{ORDERS}"\narguments = ["--listen", "127.0.0.1:{alpha.service_port}"]\n'
         path.write_text(path.read_text().replace('name = "alpha"\n', f'name = "alpha"\n{entry}')
                         + f'[store]\nurl = "postgresql:///absent?host={cluster.folder}"\n')
         alpha.process.start(COPPICE, "up", "--node", "alpha")

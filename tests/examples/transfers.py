@@ -229,7 +229,7 @@ class Site:
             arguments += ["--notices", f"{node.name}.notices"]
         node.process.start(self.build / "tests/examples/transfers/transfers_service",
                            "--config", f"{node.name}.toml", "--node", node.name,
-                           "--door", f"127.0.0.1:{node.service_port}", *arguments)
+                           "--listen", f"127.0.0.1:{node.service_port}", *arguments)
 
     def faults(self) -> dict[str, Callable[[], None]]:
         """Each returns when the fault is over, which may be before the nodes have recovered."""

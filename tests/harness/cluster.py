@@ -224,7 +224,7 @@ class Cluster(Fixture):
 
     def start_node(self, node: Node, program: Path, *arguments: str) -> None:
         node.process.start(program, "--config", "cluster.toml", "--node", node.name,
-                           "--door", f"127.0.0.1:{node.service_port}", *arguments)
+                           "--listen", f"127.0.0.1:{node.service_port}", *arguments)
 
     def start(self, coppice: Path, program: Path, *arguments: str) -> None:
         self.start_store(coppice)

@@ -18,7 +18,7 @@ class Launched(Fixture):
 
     def __init__(self, build: Path, program: str, nodes: tuple[int, int], *,
                  arguments: Sequence[str] = (), settings: str = "", tls: bool = False,
-                 listen_flag: str = "--door") -> None:
+                 listen_flag: str = "--listen") -> None:
         """`nodes` is the range's min and max. `settings` continues the table [cluster]."""
         super().__init__()
         self.command = build / "runtime/coppice"

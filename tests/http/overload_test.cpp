@@ -3,7 +3,7 @@
 #include <coppice/actors/metrics.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/actors/testing/executor.hpp>
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/slot_queue_private.hpp>
@@ -75,20 +75,22 @@ class page_router : public actor<interleaved<http::request>> {
 
 struct overloaded_site : site_state {
   /// `timeout` applies to the page `/hot`.
-  overloaded_site(http::door_options options, const group_spec& pages,
+  overloaded_site(http::listener_options options, const group_options& pages,
                   std::chrono::milliseconds timeout = 30s) {
     options.address = "127.0.0.1:0";
     site_state* const state = this;
     tree.emplace(actors, "site", [=, this](children& top) {
       const auto router =
           top.add<page_router>("router", state, top.keyed<slow_page>(pages, state), timeout);
-      listener = top.add<http::door>("door", options, router);
+      listener = top.add<http::listener>("door", options, router);
     });
     if (tree->wait_until_up(10s)) address = look().address;
   }
   ~overloaded_site() { is_blocked = false; }
 
-  http::door_state look() { return talk.ask(listener, http::look_at_door{}, 10s).value(); }
+  http::listener_state look() {
+    return talk.ask(listener, http::get_listener_state{}, 10s).value();
+  }
   tools::peer get(const std::string& path) const {
     tools::peer client{address};
     REQUIRE(client.send("GET " + path + " HTTP/1.1\r\nHost: test\r\n\r\n"));
@@ -97,7 +99,7 @@ struct overloaded_site : site_state {
 
   coppice::system actors;
   outside talk{actors};
-  http::door::address listener;
+  http::listener::address listener;
   std::string address;
   std::optional<supervised_tree> tree;
 };
@@ -145,7 +147,7 @@ TEST_CASE("a request that has waited for max_wait gets 503 with Retry-After, and
   }
   SUBCASE("for a slot of the listener") {
     http::manual_server_clock time;
-    overloaded_site site{{.in_hand = 1, .max_wait = 500ms}, {.id = "pages"}};
+    overloaded_site site{{.max_in_flight = 1, .max_wait = 500ms}, {.id = "pages"}};
     site.is_blocked = true;
     tools::peer first = site.get("/hot");
     REQUIRE(tools::eventually_equals([&] { return site.started.load(); }, 1));
@@ -177,7 +179,7 @@ TEST_CASE("a listener with an invalid max_wait does not start, and says what to 
 
 TEST_CASE("an overloaded key leaves slots of the listener to other keys") {
   constexpr int slots = 20, burst = 3 * slots;
-  overloaded_site site{{.in_hand = slots}, {.id = "pages"}, 200ms};
+  overloaded_site site{{.max_in_flight = slots}, {.id = "pages"}, 200ms};
   // Without shedding, a request behind a burst gets a slot only after `burst - slots` requests of
   // the burst have run or timed out. The first bursts cause the misses that start the shedding.
   const auto is_served_past_burst = [&site] {
@@ -202,7 +204,7 @@ TEST_CASE("an overloaded key leaves slots of the listener to other keys") {
 }
 
 TEST_CASE("a listener whose requests time out after waiting for a slot sheds them by default") {
-  overloaded_site site{{.in_hand = 1, .deadline = 200ms}, {.id = "pages"}};
+  overloaded_site site{{.max_in_flight = 1, .deadline = 200ms}, {.id = "pages"}};
   std::deque<tools::peer> clients;
   int sent = 0;
   // Each request has a key of its own, so it waits nowhere but in the listener.
@@ -230,7 +232,7 @@ TEST_CASE("a path with over a quarter of the slots lets others pass, and keeps t
 }
 
 TEST_CASE("a waiting request is freed when its client leaves") {
-  overloaded_site site{{.in_hand = 1, .deadline = 1h}, {.id = "pages"}, 1h};
+  overloaded_site site{{.max_in_flight = 1, .deadline = 1h}, {.id = "pages"}, 1h};
   site.is_blocked = true;
   std::deque<tools::peer> clients;
   for (int i = 0; i < 6; ++i) clients.push_back(site.get("/hot"));
@@ -240,7 +242,8 @@ TEST_CASE("a waiting request is freed when its client leaves") {
 }
 
 TEST_CASE("requests for one path do not keep all connections from other clients") {
-  overloaded_site site{{.connections = 12, .in_hand = 4, .deadline = 1h}, {.id = "pages"}, 1h};
+  overloaded_site site{
+      {.connections = 12, .max_in_flight = 4, .deadline = 1h}, {.id = "pages"}, 1h};
   site.is_blocked = true;
   std::deque<tools::peer> clients;
   for (int i = 0; i < 12; ++i) clients.push_back(site.get("/hot"));
@@ -251,7 +254,7 @@ TEST_CASE("requests for one path do not keep all connections from other clients"
 
 TEST_CASE("a browser's event stream that is shed is told to reconnect") {
   http::manual_server_clock time;
-  overloaded_site site{{.in_hand = 1, .max_wait = 500ms}, {.id = "pages"}};
+  overloaded_site site{{.max_in_flight = 1, .max_wait = 500ms}, {.id = "pages"}};
   site.is_blocked = true;
   const tools::peer first = site.get("/hot");
   REQUIRE(tools::eventually_equals([&] { return site.started.load(); }, 1));

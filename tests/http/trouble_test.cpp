@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A door and a client among others who do not keep to the rules, or are killed.
 #include <coppice/actors/outside.hpp>
-#include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/fetch.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
@@ -36,17 +36,17 @@ struct site {
   site() {
     tree.emplace(actors, "site", [this](children& top) {
       top.intensity(1'000, 5s);
-      http::door_options at;
+      http::listener_options at;
       at.address = "127.0.0.1:0";
       at.body_bytes = 1'000;
       at.deadline = 20s;
       at.connections = 100;
-      front = top.add<http::door>({.id = "door"}, at, top.add<echo>("echo"));
+      front = top.add<http::listener>({.id = "door"}, at, top.add<echo>("echo"));
       web = top.add<http::client>("web", http::client_options{.body_bytes = 10'000});
     });
     REQUIRE(tree->wait_until_up(10s));
   }
-  std::string address() { return talk.ask(front, http::look_at_door{}, 5s).value().address; }
+  std::string address() { return talk.ask(front, http::get_listener_state{}, 5s).value().address; }
   std::string get(const std::string& url) {
     const auto r = talk.ask(web, http::fetch{.url = url}, 5s);
     return r ? std::to_string(r->status) + ' ' + r->body : r.error().message();
@@ -54,7 +54,7 @@ struct site {
 
   coppice::system actors;
   outside talk{actors};
-  http::door::address front;
+  http::listener::address front;
   http::client::address web;
   std::optional<supervised_tree> tree;
 };
@@ -196,7 +196,7 @@ TEST_CASE("a door and a client that are killed under load leave nobody without a
   for (int i = 0; i < 8; ++i)
     users.emplace_back([&] {
       while (!over) {
-        const auto door = s.talk.ask(s.front, http::look_at_door{}, 5s);
+        const auto door = s.talk.ask(s.front, http::get_listener_state{}, 5s);
         if (!door) continue;
         const auto begun = std::chrono::steady_clock::now();
         const auto r = s.talk.ask(s.web, http::fetch{.url = "http://" + door->address + "/a"}, 2s);

@@ -4,7 +4,7 @@
 // Each line of `POST /KIND` is one request, and the response has one line for each: "ok" or the
 // error. The kinds are `numbers`, `outbox` and `deposits` with "KEY NUMBER [BEHAVIOUR]", and
 // `notes` and `lines` with any text. `GET /?account=KEY` returns that account's tally.
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/queue.hpp>
@@ -70,7 +70,7 @@ class recorder : public coppice::actor<interleaved<numbered>, note, interleaved<
       co_return coppice::fail("the first attempt fails");
     }
     if (n.behaviour == "wait-for-repair" && ::access("repaired", F_OK) != 0)
-      co_return coppice::not_now("it is not repaired");
+      co_return coppice::retry_later("it is not repaired");
     if (n.behaviour == "poison") {
       record("killed " + id);
       std::raise(SIGKILL);
@@ -182,9 +182,9 @@ class gate : public coppice::actor<http::request> {
 
 int main(int argc, char** argv) {
   coppice::program service{"conformance", "Records what its queues deliver."};
-  http::door_options door;
+  http::listener_options door;
   bool stalls = false;
-  service.option("--door", door.address, "the HTTP address");
+  service.option("--listen", door.address, "the HTTP address");
   service.flag("--stall", stalls, "the consumer of `lines` never replies");
   return service.run(argc, argv, [&](coppice::children& top) {
     const auto consumer = top.add<recorder>("recorder", stalls);
@@ -193,8 +193,8 @@ int main(int argc, char** argv) {
     to.numbers = top.queue<numbered>({.id = "numbers", .retry = {200ms, 1s, 20}}, consumer);
     to.deposits = top.queue<numbered>("deposits", accounts);
     to.notes = top.queue<note>("notes", consumer);
-    to.lines = top.queue<line>({.id = "lines", .role = "lines", .in_hand = 256}, consumer);
+    to.lines = top.queue<line>({.id = "lines", .role = "lines", .max_in_flight = 256}, consumer);
     to.outbox = top.keyed<sender>("senders", to.numbers);
-    top.add<http::door>({.id = "door", .backoff = {}}, door, top.add<gate>("gate", to));
+    top.add<http::listener>({.id = "door", .backoff = {}}, door, top.add<gate>("gate", to));
   });
 }

@@ -3,7 +3,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/metrics.hpp>
 #include <coppice/actors/outside.hpp>
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 
 #include <doctest/doctest.h>
 
@@ -43,13 +43,13 @@ std::string get(const std::string& path) {
 using code_counts = std::map<std::string, double>;
 
 struct measured_door {
-  explicit measured_door(http::door_options options = {}) {
+  explicit measured_door(http::listener_options options = {}) {
     options.address = "127.0.0.1:0";
-    door = actors.spawn<http::door>({.id = "door"}, options,
-                                    actors.spawn<status_page>({.id = "page"}));
+    door = actors.spawn<http::listener>({.id = "door"}, options,
+                                        actors.spawn<status_page>({.id = "page"}));
     address = state().address;
   }
-  http::door_state state() { return talk.ask(door, http::look_at_door{}, 10s).value(); }
+  http::listener_state state() { return talk.ask(door, http::get_listener_state{}, 10s).value(); }
   /// Returns the status that the client receives.
   std::string exchange(const std::string& request) const {
     tools::peer client{address};
@@ -71,7 +71,7 @@ struct measured_door {
 
   coppice::system actors;
   outside talk{actors};
-  http::door::address door;
+  http::listener::address door;
   std::string address;
 };
 

@@ -20,7 +20,7 @@ expiry=coppice_certificate_expiry_timestamp_seconds
 
 free_port && door=127.0.0.1:$port
 begin_cluster
-add_node front hooks 'roles = ["door"]' "arguments = [\"--door\", \"$door\"]"
+add_node front hooks 'roles = ["door"]' "arguments = [\"--listen\", \"$door\"]"
 add_node alpha hooks 'roles = ["courier"]' 'arguments = ["--inner"]'
 start_cluster
 until_so well || fail "the cluster did not start"

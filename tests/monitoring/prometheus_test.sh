@@ -15,9 +15,9 @@ root=$(server_root /usr/bin/prometheus prometheus) || fail "Prometheus cannot be
 token='http_token = "file:token.txt"'
 free_port && hooks_door=127.0.0.1:$port && free_port && catalog_door=127.0.0.1:$port
 begin_cluster
-add_node front hooks 'roles = ["door", "admin"]' "arguments = [\"--door\", \"$hooks_door\"]" "$token"
+add_node front hooks 'roles = ["door", "admin"]' "arguments = [\"--listen\", \"$hooks_door\"]" "$token"
 add_node alpha hooks 'roles = ["courier"]' 'http_tls = true'
-add_node catalog catalog 'roles = ["door", "data"]' "arguments = [\"--door\", \"$catalog_door\"]" "$token"
+add_node catalog catalog 'roles = ["door", "data"]' "arguments = [\"--listen\", \"$catalog_door\"]" "$token"
 add_node spare hooks 'count = { min = 0, max = 1 }'  # absent, which raises no alert
 KAFKA_BOOTSTRAP='' start_kafka hooks >/dev/null || fail "the mock of Kafka did not start"
 echo "$served" >>cluster.toml

@@ -167,7 +167,7 @@ struct checkout : shop::site, world {
                         .retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 3},
                         .attempt_timeout = 10s,
                         .time_to_live = 10min};
-  group_spec callers{.id = "orders"};
+  group_options callers{.id = "orders"};
   bool is_singleton = false;
   ref<command> orders;
 };
@@ -360,7 +360,7 @@ TEST_CASE_FIXTURE(checkout, "a start is refused if its request or a backlog is t
   }
   SUBCASE("their results") {
     expected = "the backlog of 'orders'";
-    callers.inbox.most = 32;
+    callers.inbox.capacity = 32;
     takes_results = false;
   }
   start();
@@ -492,7 +492,7 @@ TEST_CASE_FIXTURE(checkout, "an expired activity is failed work, but no failed a
 TEST_CASE_FIXTURE(checkout, "an inbox that results have overfilled drains") {
   SUBCASE("each result delivers one message before its next activity") { notes_per_result = 1; }
   SUBCASE("it delivers several") { notes_per_result = 3; }
-  callers.inbox.most = 32;
+  callers.inbox.capacity = 32;
   options.max_in_flight = 8;
   work = 200ms;  // the node learns the inbox's size while further results arrive
   takes_results = false;

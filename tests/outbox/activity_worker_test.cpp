@@ -78,7 +78,8 @@ struct warehouse : shop::site {
     deploy([this](children& top) {
       shelves = top.keyed<Shelf>("shelves");
       top.activity<look_up>({.id = "looks", .retry = {1s, 1s, 2}}, shelves);
-      const queue_spec impatient{.id = "adds", .retry = {10min, 10min, 3}, .each = 1s};
+      const queue_options impatient{
+          .id = "adds", .retry = {10min, 10min, 3}, .attempt_timeout = 1s};
       if (has_queue) adds = top.queue<add>(impatient, shelves);
       else top.activity<add>(impatient, shelves);
       buyers = top.keyed<buyer>({.id = "buyers", .inbox = {.retry = {1s, 1s, 2}}});

@@ -55,7 +55,7 @@ struct get_history {
   static constexpr auto key = &get_history::of;
   using reply = history;
 };
-/// Runs one of the test's scripts in a turn; then, if it is given, another after `save_so_far`.
+/// Runs one of the test's scripts in a turn; then, if it is given, another after `commit`.
 struct act {
   static constexpr std::string_view name = "test.act";
   std::string who{};
@@ -93,7 +93,7 @@ class account : public coppice::durable<history, note, slow_note, ring, get_hist
   coppice::task<done> on(const act& a) {
     how_.scripts.at(a.script)(*this);
     if (!a.after_save) co_return done{};
-    auto saved = save_so_far();
+    auto saved = commit(*this);
     co_await saved;
     how_.scripts.at (*a.after_save)(*this);
     co_return done{};
@@ -199,7 +199,7 @@ struct site {
   }
 
   behaviour how;
-  coppice::group_spec spec{.id = "accounts"};
+  coppice::group_options spec{.id = "accounts"};
   std::function<void(coppice::children&)> more = [](coppice::children&) {};
   coppice::testing::executor run;
   coppice::testing::memory_store store;

@@ -6,7 +6,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <cstdlib>
@@ -63,7 +63,8 @@ class book : public durable<total, E> {
  public:
   explicit book(books* all) : all_(*all) {}
   result<done> on(const E& event) {
-    if (!all_.is_open || all_.postponed.erase(event.order)) return not_now("the books are closed");
+    if (!all_.is_open || all_.postponed.erase(event.order))
+      return retry_later("the books are closed");
     ++this->change().count;
     all_.applied[this->key()].insert(event.order);
     return done{};
@@ -76,7 +77,7 @@ class book : public durable<total, E> {
 template <class E>
 class closed_desk : public actor<E> {
  public:
-  result<done> on(const E&) { return not_now("the desk is closed"); }
+  result<done> on(const E&) { return retry_later("the desk is closed"); }
 };
 
 std::string order(int number) { return "order" + std::to_string(number); }
@@ -119,7 +120,7 @@ class delayed_book : public durable<total, by_owner, purchase> {
 };
 
 constexpr int backlog = 100;
-const backoff quick{1s, 5s, 3};
+const retry_options quick{1s, 5s, 3};
 
 orders all_under(const std::string& key, int count = backlog) {
   orders all;
@@ -218,7 +219,7 @@ TEST_CASE("messages whose key has been removed are delivered") {
   upgrade s;
   s.fill<by_order>();
   s.deploy([&s](children& top) {
-    top.queue<unkeyed>("refunds", top.single<book<unkeyed>>("books", s.all()));
+    top.queue<unkeyed>("refunds", top.singleton<book<unkeyed>>("books", s.all()));
   });
   s.run.advance(1min);
   CHECK(s.applied == all_under("0"));
@@ -298,7 +299,7 @@ TEST_CASE("a queue that has taken a group's id gets the events that were deliver
 }
 
 TEST_CASE("a delivered message whose key has changed reaches its new actor when it is retried") {
-  const group_spec spec{.id = "books", .inbox = {.retry = quick}};
+  const group_options spec{.id = "books", .inbox = {.retry = quick}};
   upgrade s;
   s.deploy_clerks<by_order>(
       [&](children& top) { return top.keyed<book<by_order>>(spec, s.all()); });
@@ -313,7 +314,7 @@ TEST_CASE("a delivered message whose key has changed reaches its new actor when 
 }
 
 TEST_CASE("a keyed actor's reminder is kept while a singleton has its group's id") {
-  const group_spec spec{.id = "books", .inbox = {.retry = quick}};
+  const group_options spec{.id = "books", .inbox = {.retry = quick}};
   upgrade s;
   const auto keyed = [&](children& top) {
     s.entry<purchase>() = top.keyed<delayed_book>(spec, s.all());
@@ -321,7 +322,7 @@ TEST_CASE("a keyed actor's reminder is kept while a singleton has its group's id
   s.deploy(keyed);
   REQUIRE(s.run.ask(s.entry<purchase>(), purchase{order(0), "ann"}));
   s.deploy([&](children& top) {
-    top.single<delayed_book>({.id = "books", .inbox = spec.inbox}, s.all());
+    top.singleton<delayed_book>({.id = "books", .inbox = spec.inbox}, s.all());
   });
   s.run.advance(2min);
   CHECK(s.letters_say("books.inbox", "belongs to the key 'ann'"));
@@ -390,7 +391,7 @@ TEST_CASE("messages wait while the queue's node and the consumer's node disagree
 
 TEST_CASE("the stored names of events keep their format and their meaning") {
   const std::string golden = source_path("tests/store/golden/named-rows.txt");
-  const queue_spec lasting{.id = "refunds", .retry = quick, .life = 24h * 3'650};
+  const queue_options lasting{.id = "refunds", .retry = quick, .time_to_live = 24h * 3'650};
   upgrade s;
   if (const char* const again = ::secure_getenv("COPPICE_REGENERATE"); again && *again == '1') {
     s.deploy([&](children& top) {

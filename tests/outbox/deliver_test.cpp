@@ -2,7 +2,7 @@
 #include "bank.hpp"
 
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 using namespace bank;
 using namespace coppice;
@@ -161,7 +161,7 @@ TEST_CASE("a blocked sender that keeps sending does not stop the others") {
 
 TEST_CASE("a slow receiver with many senders leaves permits for other receivers") {
   site s;
-  s.spec.inbox.in_hand = 8;
+  s.spec.inbox.max_in_flight = 8;
   s.start();
   for (const std::string& sender : numbered(20))
     REQUIRE(s.in_turn(sender, [&, sender](account& a) {
@@ -176,7 +176,7 @@ TEST_CASE("a slow receiver with many senders leaves permits for other receivers"
 
 TEST_CASE("a handler that outlasts its attempt is applied once") {
   site s;
-  s.spec.inbox.each = 100ms;
+  s.spec.inbox.attempt_timeout = 100ms;
   s.start();
   REQUIRE(s.in_turn("ann", [&](account& a) {
     deliver(a, s.accounts, slow_note{"bob", "slow", 500});
@@ -189,7 +189,7 @@ TEST_CASE("a handler that outlasts its attempt is applied once") {
 
 TEST_CASE("a full backlog refuses the sender's turn, and accepts it again later") {
   site s;
-  s.spec.inbox.most = 32;
+  s.spec.inbox.capacity = 32;
   s.start();
   REQUIRE(s.tell("ann", "bob", {"first"}));
   s.run.advance(1s);
@@ -222,7 +222,7 @@ TEST_CASE("a full backlog refuses the sender's turn, and accepts it again later"
 
 TEST_CASE("a group that delivers to itself works off a full backlog") {
   site s;
-  s.spec.inbox.most = 32;
+  s.spec.inbox.capacity = 32;
   s.how.before = [](account& a, const std::string& text) -> result<done> {
     if (text == "forward") deliver(a, own_group<note>(a), note{"cy", "arrived"});
     return done{};
@@ -239,7 +239,7 @@ TEST_CASE("rows that do not fit into a queue are taken as soon as there is room"
   const bool works = true;
   ref<note> queue;
   s.more = [&](children& top) {
-    queue = top.queue({.id = "notes", .most = 32}, top.add<recorder>("recorder", &got, &works));
+    queue = top.queue({.id = "notes", .capacity = 32}, top.add<recorder>("recorder", &got, &works));
   };
   s.start();
   s.run.advance(3s);
@@ -256,7 +256,7 @@ TEST_CASE("a message that waited for room is retried soon after there is some") 
   texts got;
   const bool works = true;
   s.more = [&](children& top) {
-    queue = top.queue({.id = "notes", .most = 32}, top.add<recorder>("recorder", &got, &works));
+    queue = top.queue({.id = "notes", .capacity = 32}, top.add<recorder>("recorder", &got, &works));
   };
   s.how.before = [&](account& a, const std::string& text) -> result<done> {
     deliver(a, queue, note{"x", text});
@@ -357,10 +357,10 @@ TEST_CASE("a singleton, a queue, another group and a probe are receivers") {
   testing::probe<note> probe{s.run.system()};
   texts queued;
   const bool works = true;
-  single_ref<account> one;
+  singleton_ref<account> one;
   keyed_ref<account> others;
   s.more = [&](children& top) {
-    one = top.single<account>("one", &s.how);
+    one = top.singleton<account>("one", &s.how);
     others = top.keyed<account>("others", &s.how);
     top.queue("notes", top.add<recorder>("recorder", &queued, &works));
   };

@@ -58,7 +58,7 @@ TEST_CASE("slow or hanging actors with long backlogs do not delay the others of 
 
 TEST_CASE("when slow actors outnumber the permits, all receivers take turns") {
   crowded_site s;
-  s.spec.inbox = {.each = 6s, .in_hand = 8};
+  s.spec.inbox = {.max_in_flight = 8, .attempt_timeout = 6s};
   int takes_ms = slow_ms;
   SUBCASE("slow") {}
   SUBCASE("hanging") { takes_ms = forever_ms; }
@@ -78,7 +78,7 @@ TEST_CASE("an actor that sheds deliveries gets them all, at its own pace") {
 
 TEST_CASE("stored messages run although their actor's mailbox stays half an hour deep") {
   crowded_site s;
-  s.spec.inbox.retry.tries = 1;
+  s.spec.inbox.retry.max_attempts = 1;
   ref<note> receiver;
   s.more = [&](children&) { receiver = s.accounts; };
   SUBCASE("from an inbox") {}
@@ -106,8 +106,9 @@ TEST_CASE("a delivery uses no attempt or permit while its uncommitted turn waits
   s.spec.child.backoff = {20s, 20s, 10};
   ref<note> queue;
   s.more = [&](children& top) {
-    queue = top.queue<note>({.id = "notes", .retry = {1s, 1s, 1}, .each = 1s, .in_hand = 1},
-                            s.accounts);
+    queue = top.queue<note>(
+        {.id = "notes", .retry = {1s, 1s, 1}, .max_in_flight = 1, .attempt_timeout = 1s},
+        s.accounts);
   };
   int runs = 0;
   s.how.before = [&](account&, const std::string& text) {
@@ -131,7 +132,7 @@ TEST_CASE("the growing wait for an actor that hangs ends with the message's time
   site s;
   ref<note> queue;
   s.more = [&](children& top) {
-    queue = top.queue<note>({.id = "notes", .life = 90min}, s.accounts);
+    queue = top.queue<note>({.id = "notes", .time_to_live = 90min}, s.accounts);
   };
   s.start();
   s.run.send(s.accounts, slow_note{"bob", "slow", forever_ms});
@@ -147,7 +148,7 @@ TEST_CASE("slow and parked keys do not starve the other keys of a queue") {
   crowded_site s;
   ref<slow_note> queue;
   s.more = [&](children& top) {
-    queue = top.queue<slow_note>({.id = "notes", .in_hand = 8}, s.accounts);
+    queue = top.queue<slow_note>({.id = "notes", .max_in_flight = 8}, s.accounts);
   };
   SUBCASE("slow") {}
   SUBCASE("parked") {
@@ -169,7 +170,7 @@ TEST_CASE("keys that hang behind a guard do not keep the permits of their queue"
   crowded_site s;
   ref<note> queue;
   s.more = [&](children& top) {
-    queue = top.queue<note>({.id = "notes", .each = 5s, .in_hand = 2},
+    queue = top.queue<note>({.id = "notes", .max_in_flight = 2, .attempt_timeout = 5s},
                             top.guard({.id = "guard"}, ref<note>{s.accounts}));
   };
   s.start();
@@ -205,7 +206,7 @@ TEST_CASE("the search for a poison message does not delay other reminders") {
 
 TEST_CASE("the search for a poison message delays no reminder, however large `in_hand` is") {
   crowded_site s;
-  s.spec.inbox.in_hand = 20'000;
+  s.spec.inbox.max_in_flight = 20'000;
   s.start();
   for (const std::string& who : numbered(2, "slow"))
     REQUIRE(s.in_turn(who, [who](account& a) {
@@ -231,7 +232,7 @@ TEST_CASE("a poison message makes no dead letters of other partitions or queues"
   bool is_killed = false;
   s.how.before = [&is_killed](account&, const std::string& text) {
     is_killed = is_killed || text == "poison";
-    return text == "poison" ? not_now("the process dies") : result<done>{done{}};
+    return text == "poison" ? retry_later("the process dies") : result<done>{done{}};
   };
   REQUIRE(s.run.ask(queue, slow_note{"eve", "poison", 100}));
   for (const auto end = s.run.now() + 60s; s.run.now() < end; s.run.advance(1ms))
@@ -243,11 +244,11 @@ TEST_CASE("a poison message makes no dead letters of other partitions or queues"
 
 TEST_CASE("a poison message is found although it waits behind a busy actor after each start") {
   site s;
-  s.spec.inbox.each = 1s;
+  s.spec.inbox.attempt_timeout = 1s;
   bool is_killed = false;
   s.how.before = [&is_killed](account&, const std::string& text) {
     is_killed = is_killed || text == "poison";
-    return text == "poison" ? not_now("the process dies") : result<done>{done{}};
+    return text == "poison" ? retry_later("the process dies") : result<done>{done{}};
   };
   s.start();
   s.run.send(s.accounts, slow_note{"eve", "busy", 3'000});
@@ -267,7 +268,7 @@ TEST_CASE("a poison message is found although it waits behind a busy actor after
 
 TEST_CASE("failing reminders do not keep others out of an inbox with a small backlog limit") {
   site s;
-  s.spec.inbox.most = 32;
+  s.spec.inbox.capacity = 32;
   s.how.before = [](account&, const std::string& text) {
     return text == "fails" ? fail("no") : result<done>{done{}};
   };

@@ -101,7 +101,7 @@ struct post_office {
     site.run.advance(10min);
   }
 
-  const queue_spec one_attempt{.id = "letters", .retry = {1s, 10s, 1}};
+  const queue_options one_attempt{.id = "letters", .retry = {1s, 10s, 1}};
   mail_server server;
   int relays = 0;
   numbers forwarded;
@@ -163,8 +163,8 @@ TEST_CASE_FIXTURE(post_office, "an activity waits for the receiver behind its fo
   server.is_down = true;
   ref<post> authors;
   start([&, this](children& top) {
-    queue_spec spec = one_attempt;
-    spec.life = 15min;
+    queue_options spec = one_attempt;
+    spec.time_to_live = 15min;
     top.activity<letter>(spec, add_relay(top, add_mailer(top)));
     authors = top.keyed<author>("authors");
   });

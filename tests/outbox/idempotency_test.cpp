@@ -36,7 +36,7 @@ class shop : public durable<receipt, purchase, restock, browse> {
   result<receipt> on(const purchase& p) {
     ++runs_;
     if (p.item == "unknown") return fail("there is no such item");
-    if (p.item == "busy") return not_now("ask again");
+    if (p.item == "busy") return retry_later("ask again");
     if (p.item == "unreachable") return error{errc::unreachable};
     ++change().number;
     if (p.item == "throws") throw std::runtime_error{"no"};
@@ -58,7 +58,7 @@ class shop : public durable<receipt, purchase, restock, browse> {
 };
 
 struct shop_site : site {
-  explicit shop_site(std::chrono::milliseconds ttl = group_spec{}.idempotency_ttl) {
+  explicit shop_site(std::chrono::milliseconds ttl = group_options{}.idempotency_ttl) {
     more = [this, ttl](children& top) {
       shops = top.keyed<shop>({.id = "shops", .idempotency_ttl = ttl}, &runs);
       restocks = top.queue<restock>("restocks", shops);

@@ -83,7 +83,7 @@ struct purses : site {
     deploy([this](children& top) {
       const auto all = top.keyed<purse<Money>>("purses", &starts);
       group = all;
-      credits = top.queue<credit<Money>>({.id = "credits", .life = 24h * 3'650}, all);
+      credits = top.queue<credit<Money>>({.id = "credits", .time_to_live = 24h * 3'650}, all);
     });
     return detail::describe_build(detail::core_of(run.system()));
   }

@@ -13,7 +13,7 @@ namespace {
 /// Records when each reminder's handler has run, without activating the actor.
 struct alarm_site : site {
   alarm_site() {
-    spec.idle = 1s;
+    spec.passivate_after = 1s;
     how.before = [this](account&, const std::string& text) {
       runs[text].push_back(run.wall_time());
       return done{};
@@ -190,7 +190,7 @@ namespace {
 /// A site whose reminders become dead letters at their first failure.
 struct failing_alarms : site {
   failing_alarms() {
-    spec.idle = 1s;
+    spec.passivate_after = 1s;
     spec.inbox.retry = {1s, 1s, 1};
     how.before = [this](account&, const std::string&) -> result<done> {
       ++runs;
@@ -243,7 +243,7 @@ TEST_CASE_FIXTURE(failing_alarms, "a one-time reminder ends with its dead letter
 }
 
 TEST_CASE_FIXTURE(failing_alarms, "a one-time reminder ends when its dead letter is evicted") {
-  spec.inbox.most = 32;
+  spec.inbox.capacity = 32;
   crash_and_start();
   for (const std::string& name : numbered(34)) set(10ms, name);
   CHECK(queue("accounts.inbox").dead == 32);
@@ -315,7 +315,7 @@ TEST_CASE("a reminder beyond the limits fails its turn") {
 
 TEST_CASE("a reminder that is set again in `started` keeps its attempts and its retry delay") {
   site s;
-  s.spec.idle = 1s;  // the retries also find the actor passivated
+  s.spec.passivate_after = 1s;  // the retries also find the actor passivated
   s.spec.inbox.retry = {5s, 5s, 3};
   const auto when = s.run.wall_time() + 100ms;
   SUBCASE("at the same time") {
@@ -359,7 +359,7 @@ TEST_CASE("`started` still moves a reminder to another time") {
 TEST_CASE("a periodic reminder fires in each period of an outage, and leaves one dead letter") {
   site s;
   SUBCASE("with default options") {}
-  SUBCASE("with one attempt") { s.spec.inbox.retry.tries = 1; }
+  SUBCASE("with one attempt") { s.spec.inbox.retry.max_attempts = 1; }
   bool is_down = true;
   int failures = 0;
   s.how.before = [&](account&, const std::string&) {

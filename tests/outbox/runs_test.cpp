@@ -64,7 +64,7 @@ TEST_CASE("only the message that fails in a run uses an attempt") {
 TEST_CASE("a store outage in a run makes no more dead letters than without one") {
   for (const std::uint32_t attempts : {1U, 2U}) {
     site s;
-    s.spec.inbox = {.retry = {1ms, 1ms, attempts}, .each = 1s};
+    s.spec.inbox = {.retry = {1ms, 1ms, attempts}, .attempt_timeout = 1s};
     bool has_begun = false;
     s.how.before = [&](account&, const std::string& text) -> result<done> {
       if (text == "300" && !std::exchange(has_begun, true)) s.store.outage(true);

@@ -174,9 +174,9 @@ struct depot {
   void start() {
     tree.emplace(run.system(), "depot", [this](children& top) {
       const auto options = [](const char* id) {
-        return queue_spec{.id = id, .retry = {1s, 1s, 4}, .in_hand = 2};
+        return queue_options{.id = id, .retry = {1s, 1s, 4}, .max_in_flight = 2};
       };
-      lockers = top.keyed<locker>({.id = "lockers", .most = 100}, &seen);
+      lockers = top.keyed<locker>({.id = "lockers", .capacity = 100}, &seen);
       keyless = top.queue<leaflet>("keyless", top.add<paper_bin>("bin", &seen));
       chained = top.queue<leaflet>(options("chained"), keyless);
       importers = top.keyed<importer>(

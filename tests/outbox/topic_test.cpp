@@ -17,7 +17,7 @@ struct news_site : site {
   }
   result<done> publish(const std::string& text) { return run.ask(news, note{"bob", text}); }
 
-  queue_spec mail{.id = "mail"};
+  queue_options mail{.id = "mail"};
   bool has_mail = true, mail_works = true;
   texts mailed;
   ref<note> news;
@@ -65,7 +65,7 @@ TEST_CASE("a durable actor and a queue publish exactly once") {
 
 TEST_CASE("a failing subscriber delays no other until it is full, and nothing is dropped") {
   news_site s;
-  s.mail = {.id = "mail", .retry = {1s, 1s, 1'000}, .most = 50};
+  s.mail = {.id = "mail", .retry = {1s, 1s, 1'000}, .capacity = 50};
   s.mail_works = false;
   s.start();
   texts accepted;

@@ -21,7 +21,7 @@ using listed = detail::listed_message;
 using detail::message_query;
 
 constexpr const char* inbox = "accounts.inbox";
-constexpr backoff hourly{1h, 1h, 3};
+constexpr retry_options hourly{1h, 1h, 3};
 
 /// Texts that begin with "bad" fail until `is_fixed`. The queue "jobs" also leads to the accounts.
 struct failing_site : site {

@@ -11,11 +11,11 @@ enum parent_kind : std::uint8_t { plain, keyed, replica, kinds };
 void add_parents(children& top, population& all) {
   all.set(plain, top.add<member<>>("plain", &all.counted[plain]));
     // With three keys, the group also evicts parents.
-  all.set(keyed,
-          top.keyed<member<>>(group_spec{.id = "keyed", .child = with_short_backoff(), .most = 2},
-                              &all.counted[keyed]));
+  all.set(keyed, top.keyed<member<>>(
+                     group_options{.id = "keyed", .child = with_short_backoff(), .capacity = 2},
+                     &all.counted[keyed]));
   all.set(replica, top.replicas<member<>>(
-                       group_spec{.id = "pool", .copies = 2, .child = with_short_backoff()},
+                       group_options{.id = "pool", .replicas = 2, .child = with_short_backoff()},
                        &all.counted[replica]));
 }
 

@@ -513,7 +513,7 @@ TEST_CASE("a full queue keeps a node from subscribing again, an oversized messag
   bool refuses = true;
   queue_stage<line> s;
   s.plant([&refuses](coppice::children& top) {
-    top.queue({.id = "jobs", .most = 32}, top.add<refusing>("refusing", &refuses));
+    top.queue({.id = "jobs", .capacity = 32}, top.add<refusing>("refusing", &refuses));
   });
   const auto prefetch_after_break = [&s](std::uint64_t count, const std::string& body) {
     s.run.advance(1s);

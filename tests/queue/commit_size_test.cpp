@@ -48,7 +48,7 @@ class uploader : public actor<upload> {
 };
 
 struct measured : intake, service {
-  void start(queue_spec spec) {
+  void start(queue_options spec) {
     spec.id = "jobs";
     plant([this, spec](children& top) {
       jobs = top.queue(spec, top.add<uploader>("uploader", static_cast<intake*>(this)));
@@ -162,7 +162,7 @@ TEST_CASE("a queue that stops commits the failures that have waited for room") {
 TEST_CASE("small messages that expire together become dead letters in several commits") {
   constexpr std::uint32_t messages = 9'000;
   measured s;
-  s.start({.life = 1min});
+  s.start({.time_to_live = 1min});
   s.command(service::verb::pause);
   const auto partitions = detail_ref::make<ref<detail::stream_sync>>(detail_ref::get(s.jobs));
   const detail::moved_record record{.shape = "{i,s}", .fields = "\x92\x01\xa0"};

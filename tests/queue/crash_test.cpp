@@ -56,8 +56,9 @@ struct bank : stage {
     plant([&](children& all) {
       const auto accounts = all.keyed<account>("accounts", &well);
       look = accounts;
-      payments = all.queue<paid>({.id = "payments", .retry = {.first = 1s, .most = 1s, .tries = 9}},
-                                 accounts);
+      payments = all.queue<paid>(
+          {.id = "payments", .retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 9}},
+          accounts);
     });
   }
   std::vector<int> numbers(const std::string& of) { return run.ask(look, show{of})->numbers; }
@@ -94,7 +95,8 @@ struct office : stage {
     store.all = left;
     store.write_always();
     plant([&](children& all) {
-      jobs = all.queue({.id = "jobs", .each = 1h}, ref<job>{all.add<hangs>("h", &seen, &deadly)});
+      jobs = all.queue({.id = "jobs", .attempt_timeout = 1h},
+                       ref<job>{all.add<hangs>("h", &seen, &deadly)});
     });
   }
   std::set<int> seen;

@@ -6,7 +6,7 @@
 #include "folders.hpp"
 #include "scratch.hpp"
 
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -47,7 +47,7 @@ class consumer : public Base {
   explicit consumer(script* s) : script_(s) {}
   task<result<done>> on(const payment& p) {
     ++script_->started;
-    if (script_->postpones(p)) co_return not_now("busy");
+    if (script_->postpones(p)) co_return retry_later("busy");
     if (script_->takes > 0ms) {
       auto working = this->pause(script_->takes);
       co_await working;
@@ -71,18 +71,19 @@ enum class target : std::uint8_t { plain, replicas, keyed, singleton, guarded, s
 ref<payment> add_target(children& top, target kind, script* s) {
   switch (kind) {
     case target::plain: return top.add<plain_consumer>("to", s);
-    case target::replicas: return top.replicas<plain_consumer>({.id = "to", .in_hand = 1}, s);
+    case target::replicas: return top.replicas<plain_consumer>({.id = "to", .max_in_flight = 1}, s);
     case target::keyed: return top.keyed<durable_consumer>("to", s);
-    case target::singleton: return top.single<durable_consumer>("to", s);
+    case target::singleton: return top.singleton<durable_consumer>("to", s);
     case target::guarded:
-      return top.guard({.id = "guard", .each = 5s}, add_target(top, target::singleton, s));
+      return top.guard({.id = "guard", .attempt_timeout = 5s},
+                       add_target(top, target::singleton, s));
     case target::second_queue: break;
   }
   return top.queue("second", add_target(top, target::plain, s));
 }
 
 struct pipeline : script, service {
-  void start(target kind, queue_spec spec = {}) {
+  void start(target kind, queue_options spec = {}) {
     spec.id = "jobs";
     plant([this, kind, spec](children& top) {
       queue = top.queue(spec, add_target(top, kind, this));
@@ -97,7 +98,7 @@ struct pipeline : script, service {
   ref<payment> queue;
 };
 
-constexpr backoff one_attempt{1s, 1s, 1};
+constexpr retry_options one_attempt{1s, 1s, 1};
 
 }  // namespace
 
@@ -129,7 +130,7 @@ TEST_CASE("a dead letter that was applied after its timeout is not applied again
     for (const bool erases : {false, true}) {
       CAPTURE(kind);
       CAPTURE(erases);
-      const queue_spec spec{.retry = one_attempt, .each = 1s};
+      const queue_options spec{.retry = one_attempt, .attempt_timeout = 1s};
       pipeline p;
       p.erases = erases;
       p.takes = 2s;
@@ -155,7 +156,7 @@ TEST_CASE("a dead letter that was applied after its timeout is not applied again
 // The file has field names, a delivery log, the origin of a dead letter, sizes and a release note.
 TEST_CASE("what the first build with delivery logs has stored is understood") {
   const std::string golden = source_path("tests/store/golden/store-4.db");
-  const queue_spec spec{.retry = one_attempt, .each = 1s, .most = 64};
+  const queue_options spec{.retry = one_attempt, .capacity = 64, .attempt_timeout = 1s};
   const tools::scratch folder;
   std::filesystem::copy_file(golden, folder.path / "copy.db");
   const auto file = store::sqlite_file::open(folder.path / "copy.db", 0ms).value();
@@ -176,7 +177,7 @@ TEST_CASE("a dead letter that was never applied is applied by a retry, after lat
   for (const target kind : {target::keyed, target::singleton}) {
     pipeline p;
     p.postpones = [](const payment& x) { return x.id == 0; };
-    p.start(kind, {.life = 1h});
+    p.start(kind, {.time_to_live = 1h});
     p.put(1);
     p.run.advance(61min);
     REQUIRE(p.metric("dead") == 1);
@@ -215,7 +216,7 @@ TEST_CASE("a backlog of slow jobs runs each job once with default options") {
 TEST_CASE("the attempt timeout runs from the start of the handler") {
   pipeline p;
   p.takes = 3s;
-  p.start(target::plain, {.retry = one_attempt, .each = 2s});
+  p.start(target::plain, {.retry = one_attempt, .attempt_timeout = 2s});
   p.put(2);
   p.run.advance(4'900ms);
   CHECK(p.metric("dead") == 1);
@@ -292,7 +293,7 @@ TEST_CASE("in a cluster `most` bounds the whole queue within an eighth, and room
     CAPTURE(per_key);
     pipeline p;
     p.join_cluster();
-    p.start(target::plain, {.most = 2'000});
+    p.start(target::plain, {.capacity = 2'000});
     p.command(service::verb::pause);
     for (int i = 0; i < 3'000; ++i) p.run.send(p.queue, payment{i / per_key, i});
     p.run.advance(1s);

@@ -56,7 +56,7 @@ struct stalled_queue : service {
   stalled_queue(bool is_durable, int accounts) {
     plant([this, is_durable](children& top) {
       if (is_durable) durable_accounts = top.keyed<durable_account>("accounts");
-      queue = top.queue({.id = "jobs", .in_hand = in_hand},
+      queue = top.queue({.id = "jobs", .max_in_flight = in_hand},
                         is_durable ? ref<credit>{durable_accounts}
                                    : ref<credit>{top.add<plain_account>("account")});
     });

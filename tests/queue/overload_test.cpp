@@ -126,7 +126,7 @@ struct queue_service : consumer_state, service {
   }
 
   template <class E>
-  coppice::ref<E> start(const coppice::queue_spec& queue, coppice::group_spec group = {}) {
+  coppice::ref<E> start(const coppice::queue_options& queue, coppice::group_options group = {}) {
     coppice::ref<E> jobs;
     group.id = "consumers";
     plant([&](coppice::children& top) {
@@ -139,7 +139,7 @@ struct queue_service : consumer_state, service {
 
   /// Enqueues a backlog. A single failed attempt would make a dead letter.
   template <class E>
-  void start_with_backlog(const coppice::group_spec& group) {
+  void start_with_backlog(const coppice::group_options& group) {
     const coppice::ref<E> jobs = start<E>({.id = "jobs", .retry = {1s, 1h, 1}}, group);
     for (int number = 0; number < job_count; ++number)
       run.send(jobs, E{number, number % account_count});
@@ -182,10 +182,10 @@ struct queue_service : consumer_state, service {
 TEST_CASE("shed deliveries use no attempt, keep their order, and leave the consumer busy") {
   queue_service s;
   SUBCASE("optional, in a mailbox") { s.start_with_backlog<optional_keyed_job>({}); }
-  SUBCASE("optional, in a pool") { s.start_with_backlog<optional_keyed_job>({.in_hand = 1}); }
+  SUBCASE("optional, in a pool") { s.start_with_backlog<optional_keyed_job>({.max_in_flight = 1}); }
   SUBCASE("max_wait, in a mailbox") { s.start_with_backlog<keyed_job>({.max_wait = 200ms}); }
   SUBCASE("max_wait, in a pool") {
-    s.start_with_backlog<keyed_job>({.in_hand = 1, .max_wait = 200ms});
+    s.start_with_backlog<keyed_job>({.max_in_flight = 1, .max_wait = 200ms});
   }
   CHECK(s.drain() >= 0.8);
   CHECK(s.shed() > 0);
@@ -199,7 +199,7 @@ TEST_CASE("shed deliveries from a broker use no attempt, and leave the consumer 
   queue_service s;
   const auto broker = s.use_broker();
   SUBCASE("optional") { s.start_with_backlog<optional_job>({}); }
-  SUBCASE("max_wait") { s.start_with_backlog<plain_job>({.in_hand = 1, .max_wait = 200ms}); }
+  SUBCASE("max_wait") { s.start_with_backlog<plain_job>({.max_in_flight = 1, .max_wait = 200ms}); }
   CHECK(s.drain() >= 0.8);
   CHECK(s.shed() > 0);
   CHECK(s.has_handled_each_once());
@@ -210,7 +210,7 @@ TEST_CASE("shed deliveries from a broker use no attempt, and leave the consumer 
 
 TEST_CASE("shedding narrows a queue's concurrency, and time alone restores it") {
   queue_service s;
-  s.start_with_backlog<plain_job>({.in_hand = 1, .max_wait = 200ms});
+  s.start_with_backlog<plain_job>({.max_in_flight = 1, .max_wait = 200ms});
   s.run.advance(3s);
   CHECK(s.metric("in_hand") < 16);
 
@@ -238,7 +238,7 @@ TEST_CASE("a queue whose consumer is overloaded answers an operator's commands")
 
 TEST_CASE("a mode is on while a queue's oldest due message has waited for a minute") {
   queue_service s;
-  const auto jobs = s.start<keyed_job>({.id = "jobs", .each = 1h});
+  const auto jobs = s.start<keyed_job>({.id = "jobs", .attempt_timeout = 1h});
   SUBCASE("the consumer is stuck") { s.is_stuck = true; }
   SUBCASE("the queue is paused") { s.command(service::verb::pause); }
   s.run.send(jobs, keyed_job{1, 1});
@@ -261,7 +261,8 @@ TEST_CASE("a mode is on while a queue's oldest due message has waited for a minu
 
 TEST_CASE("a message that is not due turns no mode on, nor does one behind it with the same key") {
   queue_service s;
-  const auto jobs = s.start<keyed_job>({.id = "jobs", .retry = {10min, 1h, 5}, .each = 1h});
+  const auto jobs =
+      s.start<keyed_job>({.id = "jobs", .retry = {10min, 1h, 5}, .attempt_timeout = 1h});
   SUBCASE("its handler is running") { s.is_stuck = true; }
   SUBCASE("it awaits a retry") { s.fails = true; }
   s.run.send(jobs, keyed_job{1, 1});

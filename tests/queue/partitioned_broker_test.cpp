@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A queue on a simulated partitioned broker, on one node.
 #include <coppice/runtime/durable/row_codec_private.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 #include <algorithm>
 #include <cstdlib>
@@ -92,18 +92,19 @@ struct topic_stage : topic_holder, service {
       return topic.connect();
     };
   }
-  void start(coppice::queue_spec spec = {}, coppice::child_spec consumer = {.id = "worker"}) {
+  void start(coppice::queue_options spec = {}, coppice::child_options consumer = {.id = "worker"}) {
     spec.id = "jobs";
     plant([this, spec, consumer](coppice::children& top) {
       entries = top.queue<entry>(spec, top.add<worker>(consumer, &plan));
     });
     run.advance(1s);
   }
-  void start_durable(coppice::queue_spec spec, bool keyed) {
+  void start_durable(coppice::queue_options spec, bool keyed) {
     spec.id = "jobs";
     plant([this, spec, keyed](coppice::children& top) {
-      const coppice::ref<entry> to = keyed ? coppice::ref<entry>{top.keyed<account>("all", &plan)}
-                                           : coppice::ref<entry>{top.single<account>("one", &plan)};
+      const coppice::ref<entry> to =
+          keyed ? coppice::ref<entry>{top.keyed<account>("all", &plan)}
+                : coppice::ref<entry>{top.singleton<account>("one", &plan)};
       entries = top.queue<entry>(spec, to);
     });
     run.advance(1s);
@@ -202,7 +203,7 @@ TEST_CASE("no offset is committed beyond a failed record until the store has it"
 
 TEST_CASE("a full queue leaves records on the broker, and takes them when it has room") {
   topic_stage s;
-  s.start({.retry = {100ms, 100ms, 1'000}, .most = 32});
+  s.start({.retry = {100ms, 100ms, 1'000}, .capacity = 32});
   s.plan.failures["a"] = 100;
   s.produce({"a"});
   s.produce(texts(99, "ab"));
@@ -219,7 +220,7 @@ TEST_CASE("a durable consumer applies a record once") {
   for (int round = 0; round < 2; ++round, keyed = false) {
     CAPTURE(keyed);
     topic_stage s;
-    s.start_durable({.retry = {100ms, 100ms, 1}, .each = 1s}, keyed);
+    s.start_durable({.retry = {100ms, 100ms, 1}, .attempt_timeout = 1s}, keyed);
     // Two are applied after their timeouts: one from the broker, and one from the store.
     s.plan.work = {{"a1", 1'500ms}, {"a2", 1'500ms}};
     s.plan.failures["a3"] = 1;
@@ -445,7 +446,7 @@ TEST_CASE("undecodable, null and huge records become dead letters") {
 
 TEST_CASE("slow handlers cause no rebalance, and a backlog stays on the broker") {
   topic_stage s{4};
-  s.start({.each = 1h});
+  s.start({.attempt_timeout = 1h});
   s.plan.usual_work = 20min;
   for (std::int32_t partition = 0; partition < 4; ++partition)
     s.produce(numbered(200, 100'000), partition);

@@ -67,7 +67,7 @@ class worker : public actor<interleaved<E>> {
     --plan_->inside;
     if (today == how::fails) co_return fail("no money");
     if (today == how::crashes) throw std::runtime_error("boom");
-    if (today == how::not_yet) co_return not_now("it is closed");
+    if (today == how::not_yet) co_return retry_later("it is closed");
     plan_->handled.insert(e.number);
     co_return done{};
   }
@@ -78,7 +78,7 @@ class worker : public actor<interleaved<E>> {
 
 template <class E>
 struct works : stage {
-  explicit works(queue_spec spec = {}) {
+  explicit works(queue_options spec = {}) {
     store.write_always();
     spec.id = "jobs";
     plant([&, spec](children& all) {
@@ -136,7 +136,7 @@ TEST_CASE("an event is answered when it is written down, and handled then") {
 }
 
 TEST_CASE("what has failed comes back after a pause, and in the end is a dead letter") {
-  works<job> w{{.retry = {.first = 1s, .most = 4s, .tries = 3}}};
+  works<job> w{{.retry = {.initial_delay = 1s, .max_delay = 4s, .max_attempts = 3}}};
   w.today.next = {how::fails, how::crashes};
   CHECK(w.put({1}) == "done");
   w.run.run_until_idle();
@@ -167,7 +167,7 @@ TEST_CASE("what has failed comes back after a pause, and in the end is a dead le
 }
 
 TEST_CASE("a letter can be looked at, put in again, and dropped") {
-  works<job> w{{.retry = {.first = 1s, .most = 1s, .tries = 1}}};
+  works<job> w{{.retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 1}}};
   w.today.next = {how::fails, how::fails, how::fails};
   for (int i = 1; i <= 3; ++i) w.put({i});
   w.run.advance(1s);
@@ -192,8 +192,8 @@ TEST_CASE("a letter can be looked at, put in again, and dropped") {
     CHECK((key.starts_with("s/") || key.starts_with("k/")));
 }
 
-TEST_CASE("not_now costs no try") {
-  works<job> w{{.retry = {.first = 10ms, .most = 10ms, .tries = 1}}};
+TEST_CASE("retry_later costs no try") {
+  works<job> w{{.retry = {.initial_delay = 10ms, .max_delay = 10ms, .max_attempts = 1}}};
   w.today.next.assign(50, how::not_yet);
   w.put({1});
   w.run.advance(1s);
@@ -205,7 +205,8 @@ TEST_CASE("not_now costs no try") {
 TEST_CASE("whatever becomes of them, in the end each event has been handled") {
   for (unsigned seed = 1; seed <= 20; ++seed) {
     std::mt19937 random{seed};
-    works<job> w{{.retry = {.first = 5ms, .most = 40ms, .tries = 1'000}, .in_hand = 16}};
+    works<job> w{{.retry = {.initial_delay = 5ms, .max_delay = 40ms, .max_attempts = 1'000},
+                  .max_in_flight = 16}};
     w.today.takes = 2ms;
     std::multiset<int> all;
     for (int i = 0; i < 1'500; ++i) {
@@ -232,7 +233,7 @@ TEST_CASE("whatever becomes of them, in the end each event has been handled") {
 }
 
 TEST_CASE("events with one key keep their order over failures, and hold up no others") {
-  works<paid> w{{.retry = {.first = 1s, .most = 1s, .tries = 5}}};
+  works<paid> w{{.retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 5}}};
   w.today.next = {how::fails};
   w.put({"a", 1});
   w.put({"a", 2});
@@ -244,7 +245,7 @@ TEST_CASE("events with one key keep their order over failures, and hold up no ot
 }
 
 TEST_CASE("no more events are in hand than may be, over all lanes") {
-  works<job> w{{.in_hand = 3}};
+  works<job> w{{.max_in_flight = 3}};
   w.today.takes = 10ms;
   for (int i = 0; i < 100; ++i) w.put({i});
   CHECK(w.until([&] { return w.today.log.size() == 100 && w.today.inside == 0; }));
@@ -272,11 +273,14 @@ TEST_CASE("while the consumer is not to be had no event is to blame") {
     diary* plan_;
   };
   other.tree.emplace(other.run.system(), "site", [&](children& all) {
-    const auto worker = all.add<shy>(
-        {.id = "worker", .backoff = {.first = 100ms, .most = 1s, .tries = 2}, .park = true}, &gone,
-        &is_there);
-    queue =
-        all.queue({.id = "jobs", .retry = {.first = 1s, .most = 1s, .tries = 1}}, ref<job>{worker});
+    const auto worker =
+        all.add<shy>({.id = "worker",
+                      .backoff = {.initial_delay = 100ms, .max_delay = 1s, .max_attempts = 2},
+                      .park = true},
+                     &gone, &is_there);
+    queue = all.queue(
+        {.id = "jobs", .retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 1}},
+        ref<job>{worker});
   });
   other.run.advance(10s);
   for (int i = 0; i < 40; ++i) CHECK(other.run.ask(queue, job{i}, 5s));
@@ -301,11 +305,11 @@ TEST_CASE("more events than there is room for in memory are handled in their ord
 }
 
 TEST_CASE("a queue that is full, and an event that is too large, are refused with a reason") {
-  works<paid> w{{.most = 64}};
+  works<paid> w{{.capacity = 64}};
   w.all(verb::pause);
   for (int i = 0; i < 64; ++i) REQUIRE(w.put({i < 60 ? "a" : "b", i}) == "done");
   CHECK(w.put({"a", 64}).starts_with(
-      "limit: the queue is full: 'jobs' has reached its `capacity` (`most`) of 64"));
+      "limit: the queue is full: 'jobs' has reached its `capacity` of 64"));
   CHECK(w.run.ask(w.queue, paid{"c", 0}, 5s).error().not_executed());
   for (int i = 0; i < 10; ++i) w.run.send(w.queue, paid{"a", i});
   w.run.run_until_idle();
@@ -327,8 +331,8 @@ TEST_CASE("a queue that is stopped with much in it goes on where it was") {
   ref<text> queue;
   today.takes = 20ms;
   const auto build = [&](children& all) {
-    queue =
-        all.queue({.id = "jobs", .in_hand = 4}, ref<text>{all.add<worker<text>>("worker", &today)});
+    queue = all.queue({.id = "jobs", .max_in_flight = 4},
+                      ref<text>{all.add<worker<text>>("worker", &today)});
   };
   s.plant(build);
   for (int i = 0; i < 400; ++i) REQUIRE(s.run.ask(queue, text{i, std::string(20'000, 'x')}, 5s));
@@ -373,7 +377,7 @@ TEST_CASE("one key whose actor is not to be had holds up no other") {
 }
 
 TEST_CASE("an event that is too old is a dead letter, and that is deleted after as long again") {
-  works<job> w{{.life = 10s}};
+  works<job> w{{.time_to_live = 10s}};
   w.all(verb::pause);
   w.put({1});
   w.run.advance(12s);
@@ -388,7 +392,8 @@ TEST_CASE("an event that is too old is a dead letter, and that is deleted after 
 }
 
 TEST_CASE("of too many dead letters the oldest is deleted, and counted") {
-  works<paid> w{{.retry = {.first = 1s, .most = 1s, .tries = 1}, .most = 64}};
+  works<paid> w{
+      {.retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 1}, .capacity = 64}};
   w.today.next.assign(65, how::fails);
   for (int i = 1; i <= 65; ++i) {
     w.put({"a", i});
@@ -399,7 +404,8 @@ TEST_CASE("of too many dead letters the oldest is deleted, and counted") {
 }
 
 TEST_CASE("a retry of all dead letters takes more than one commit holds, also into a full queue") {
-  works<text> w{{.retry = {.first = 1s, .most = 1s, .tries = 1}, .most = 128}};
+  works<text> w{
+      {.retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 1}, .capacity = 128}};
   w.today.next.assign(100, how::fails);
   for (int i = 0; i < 100; ++i) REQUIRE(w.put({i, std::string(100'000, 'x')}) == "done");
   w.run.run_until_idle();
@@ -418,7 +424,7 @@ TEST_CASE("a letter shows numbers as they are") {
 }
 
 TEST_CASE("a queue that has messages and handles none is stalled, unless it is paused") {
-  works<job> w{{.retry = {.first = 20s, .most = 20s, .tries = 100}}};
+  works<job> w{{.retry = {.initial_delay = 20s, .max_delay = 20s, .max_attempts = 100}}};
   const auto is_stalled = [&w] {
     detail::core& home = detail::core_of(w.run.system());
     return !detail::queue_registry::of(home).stalled(w.run.now().count()).empty();

@@ -46,11 +46,11 @@ TEST_CASE("a queue's records are blocks of events, those that have failed, and l
   s.store.write_always();
   std::set<int> handled;
   ref<job> one, two;
-  const backoff never{.first = 1h, .most = 1h, .tries = 20};
+  const retry_options never{.initial_delay = 1h, .max_delay = 1h, .max_attempts = 20};
   s.plant([&](children& all) {
     const ref<job> to{all.add<worker>("worker", &handled, true)};
-    one = all.queue({.id = "one", .retry = never, .life = 24h * 3'650}, to);
-    two = all.queue({.id = "two", .retry = {1s, 1s, 1}, .life = 24h * 3'650}, to);
+    one = all.queue({.id = "one", .retry = never, .time_to_live = 24h * 3'650}, to);
+    two = all.queue({.id = "two", .retry = {1s, 1s, 1}, .time_to_live = 24h * 3'650}, to);
   });
   const auto pause = detail_ref::make<ref<detail::queue_call>>(detail_ref::get(one));
   for (int i = 1; i <= 3; ++i) REQUIRE(s.run.ask(one, job{i, "aside"}));
@@ -94,8 +94,8 @@ TEST_CASE("events that an earlier build has written down are handled") {
   ref<job> one, two;
   s.plant([&](children& all) {
     const ref<job> to{all.add<worker>("worker", &handled, false)};
-    one = all.queue({.id = "one", .life = 24h * 3'650}, to);
-    two = all.queue({.id = "two", .life = 24h * 3'650}, to);
+    one = all.queue({.id = "one", .time_to_live = 24h * 3'650}, to);
+    two = all.queue({.id = "two", .time_to_live = 24h * 3'650}, to);
   });
   const auto calls = [](const ref<job>& q) {
     return detail_ref::make<ref<detail::queue_call>>(detail_ref::get(q));

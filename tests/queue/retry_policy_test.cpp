@@ -10,10 +10,10 @@ using kind = retry_decision::kind;
 
 namespace {
 
-coppice::queue_spec three_attempts() {
-  coppice::queue_spec spec;
+coppice::queue_options three_attempts() {
+  coppice::queue_options spec;
   spec.retry = {10s, 1h, 3};
-  spec.life = 1h;
+  spec.time_to_live = 1h;
   return spec;
 }
 
@@ -25,7 +25,7 @@ queue_cause cause_at(std::int64_t now, errc code, bool executed, std::string why
 
 TEST_CASE("only a failure of the message itself uses an attempt") {
   const auto decide = [](std::uint32_t tries, const failed_delivery& failure) {
-    return decide_retry(three_attempts(), {.tries = tries}, failure).what;
+    return decide_retry(three_attempts(), {.max_attempts = tries}, failure).what;
   };
   CHECK(decide(1, {.code = errc::failed, .executed = true}) == kind::retry);
   CHECK(decide(2, {.code = errc::failed, .executed = true}) == kind::dead_letter);
@@ -80,5 +80,5 @@ TEST_CASE("equal causes are counted, and the first and the latest ones are kept"
 TEST_CASE("the wait for a busy consumer grows after the clock was set back") {
   const coppice::detail::retry_record past{
       .causes = {{0, 3, static_cast<std::uint8_t>(coppice::errc::expired), false, {}}}};
-  CHECK(start_wait(coppice::queue_spec{}, past, -86'400'000) == 1'800'000);
+  CHECK(start_wait(coppice::queue_options{}, past, -86'400'000) == 1'800'000);
 }

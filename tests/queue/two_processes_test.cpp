@@ -19,7 +19,7 @@ class collector : public actor<task_number> {
  public:
   collector(std::vector<int>* handled, bool works) : handled_(*handled), works_(works) {}
   result<done> on(const task_number& t) {
-    if (!works_) return not_now("this process is about to stop");
+    if (!works_) return retry_later("this process is about to stop");
     handled_.push_back(t.number);
     return done{};
   }

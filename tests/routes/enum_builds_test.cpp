@@ -101,7 +101,7 @@ using namespace builds;
 
 TEST_CASE_FIXTURE(queue_shop,
                   "waiting messages and dead letters show names, if this build can read them") {
-  constexpr backoff once{5min, 5min, 2};
+  constexpr retry_options once{5min, 5min, 2};
   ref<job> jobs;
   keyed_ref<refuser<job>> refusers;
   REQUIRE(serve([&](children& top, http::routes&) {

@@ -81,7 +81,7 @@ class baskets : public durable<basket, add_items, get_basket, overfill> {
     if (g.how == "private") co_return fail(failure_kind::forbidden, "not yours");
     if (g.how == "plain") co_return fail("no");
     if (g.how == "unreadable") co_return error{errc::invalid, "secret"};
-    if (g.how == "later") co_return not_now("secret");
+    if (g.how == "later") co_return retry_later("secret");
     if (g.how == "crash") throw std::runtime_error{"secret"};
     auto waiting = pause(g.how == "slow" ? 3s : 0s);
     co_await waiting;

@@ -243,12 +243,13 @@ TEST_CASE("the log tells of a child that waits, is parked and runs again, and me
     o.name = "post";
     o.workers = 2;
     o.log.file = file;
-    node home{
-        o, [&road](children& c) {
-          c.add<post::rider>(
-              {.id = "rider", .backoff = {.first = 1ms, .most = 5ms, .tries = 3}, .park = true},
-              &road);
-        }};
+    node home{o, [&road](children& c) {
+                c.add<post::rider>(
+                    {.id = "rider",
+                     .backoff = {.initial_delay = 1ms, .max_delay = 5ms, .max_attempts = 3},
+                     .park = true},
+                    &road);
+              }};
     REQUIRE(home.start());
     const auto parked = [&home] { return home.metrics().parked; };
     CHECK(tools::eventually_equals(parked, 1));
@@ -271,10 +272,12 @@ TEST_CASE("a node is not ready while a child waits for its restart, unless it ma
     o.workers = 2;
     o.log.level = log_level::off;
     serve(o, address);
-    node home{o, [&](children& c) {
-                c.add<post::rider>(
-                    {.id = "rider", .backoff = {.first = 1h, .most = 1h}, .park = park}, &road);
-              }};
+    node home{
+        o, [&](children& c) {
+          c.add<post::rider>(
+              {.id = "rider", .backoff = {.initial_delay = 1h, .max_delay = 1h}, .park = park},
+              &road);
+        }};
     REQUIRE(home.start());
     const std::string health = health_at(address);
     if (park) CHECK(health == "200 {\"ready\":true,\"reasons\":[]}\n");
@@ -295,7 +298,7 @@ TEST_CASE("of very many children that wait for their restart a node names some, 
               for (const bool park : {false, true})
                 for (int i = 0; i < 50; ++i)
                   c.add<post::lost>({.id = (park ? "spare-" : "vital-") + std::to_string(i),
-                                     .backoff = {.first = 1h, .most = 1h},
+                                     .backoff = {.initial_delay = 1h, .max_delay = 1h},
                                      .park = park});
             }};
   REQUIRE(home.start());

@@ -115,7 +115,7 @@ struct building : building_sightings, three_trees<model_refs> {
                       own.plain = top.add<chamber>("plain", &seen.at(node));
                       own.rooms = top.keyed<chamber>({.id = "rooms", .passivate_after = 1s},
                                                      &seen.at(node));
-                      own.only = top.single<chamber>("only", &seen.at(node));
+                      own.only = top.singleton<chamber>("only", &seen.at(node));
                       own.loop = top.add<passage>(
                           "loop", run[node]
                                       .cluster()

@@ -10,7 +10,7 @@
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 #include <doctest/doctest.h>
 
@@ -110,8 +110,8 @@ struct scenario : environment {
   std::size_t orders = 1, owners = 1;  ///< the numbers of different keys
   std::size_t burst_size = 0;
   bool is_paused = false;  ///< the messages are stored because of that, and do not await a retry
-  group_spec books{.id = "books"};
-  queue_spec queue{.id = "refunds"};
+  group_options books{.id = "books"};
+  queue_options queue{.id = "refunds"};
 
   bool uses_inbox() const { return via == route::deliver || via == route::reminder; }
   /// The builds can read each other's messages, so none may become a dead letter.
@@ -129,7 +129,7 @@ void choose_options(scenario& s, random_source& random) {
   if (!s.uses_inbox()) vary(s.queue, random, rarity);
   // No dead letter is deleted, and a message that a build lacks the handler for becomes one soon.
   s.queue.life = ten_years;
-  s.queue.most = s.books.inbox.most = queue_spec{}.most;
+  s.queue.most = s.books.inbox.capacity = queue_options{}.capacity;
   s.queue.retry = s.books.inbox.retry = {random.pick({100ms, 1'000ms}), 2s, random.pick({2u, 4u})};
 }
 
@@ -256,7 +256,7 @@ class book : public durable<std::conditional_t<is_migrated<E>, migrated_state, a
     if constexpr (has_key<E>)
       if (is_keyed_ && seen_.planned.via != route::reminder && event.*E::key != this->key())
         seen_.report(event.id, "is handled under the key " + this->key());
-    if (!seen_.is_consumer_ready && event.id % 4 != 0) return not_now("it is not ready");
+    if (!seen_.is_consumer_ready && event.id % 4 != 0) return retry_later("it is not ready");
     this->change().ids.push_back(event.id + (is_migrated<E> ? migrated_state::offset : 0));
     return done{};
   }
@@ -337,9 +337,9 @@ template <class E>
 addresses build_tree(children& tree, observations& seen) {
   const scenario& s = seen.planned;
   const auto books = tree.keyed<book<E>>(s.books, &seen, true);
-  group_spec single = s.books;
+  group_options single = s.books;
   single.id = "ledger";
-  const auto ledger = tree.single<book<E>>(single, &seen, false);
+  const auto ledger = tree.singleton<book<E>>(single, &seen, false);
   ref<E> consumer = ledger, queue;
   if constexpr (has_key<E>) consumer = books;
   ref<unsubscribed<E>> other_topic;

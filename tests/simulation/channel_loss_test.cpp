@@ -344,8 +344,8 @@ TEST_CASE("a member that is backing off drops its events too") {
   tape member;
   market m{{}, [&](children& top, market_refs& own, std::size_t node) {
              if (node == 0)
-               top.add<trader>(child_spec{.id = "x", .backoff = {.first = 5s}}, own.quotes, "a",
-                               &member);
+               top.add<trader>(child_options{.id = "x", .backoff = {.initial_delay = 5s}},
+                               own.quotes, "a", &member);
            }};
   member.got.clear();
   member.on_quote = [](int n) {
@@ -424,8 +424,8 @@ TEST_CASE("a member whose mailbox refuses everything during its start is told af
   tape member;
   market m{{}, [&](children& top, market_refs& own, std::size_t node) {
              if (node == 0)
-               top.add<trader>(child_spec{.id = "x", .reject_while_restarting = true}, own.quotes,
-                               "a", &member);
+               top.add<trader>(child_options{.id = "x", .reject_while_restarting = true},
+                               own.quotes, "a", &member);
            }};
   member.got.clear();
   member.start_time = 2s;
@@ -484,7 +484,7 @@ TEST_CASE("a channel's own full mailbox leaves a notice behind its events, on al
   market m{{}, [](children& top, market_refs& own, std::size_t) {
              // The real capacity would make this test long.
              const auto feed =
-                 top.add<detail::channel_feed<quote>>(child_spec{.id = "small", .capacity = 3});
+                 top.add<detail::channel_feed<quote>>(child_options{.id = "small", .capacity = 3});
              detail::declare_channel(*detail_ref::get(feed),
                                      detail::channel_event_type::of<quote>());
              static_cast<ref<quote>&>(own.quotes) = feed;
@@ -607,7 +607,7 @@ TEST_CASE("a durable member can change its state for a notice") {
   market m{{},
            [&](children& top, market_refs& own, std::size_t node) {
              if (node == 0)
-               own.ledgers = top.keyed<ledger>(group_spec{.id = "ledgers"}, own.quotes, &gaps);
+               own.ledgers = top.keyed<ledger>(group_options{.id = "ledgers"}, own.quotes, &gaps);
            },
            true};
   REQUIRE(m.ask(0, m.at[0].ledgers, quote{"k"}));

@@ -133,8 +133,9 @@ struct plant : plant_records, three_trees<plant_refs> {
                       });
                       own.panel = top.add<panel>("panel", own.alerts, "north", &north.at(node));
                       if (has_store)
-                        own.logs = top.keyed<zone_log>(group_spec{.id = "logs", .idle = 20s},
-                                                       own.alerts, &loaded);
+                        own.logs =
+                            top.keyed<zone_log>(group_options{.id = "logs", .passivate_after = 20s},
+                                                own.alerts, &loaded);
                       more(top, own, node);
                     }} {}
 
@@ -330,7 +331,7 @@ TEST_CASE("a slow member delays no other, and what it misses is counted") {
   p.other.work = [](int) { return 2s; };
   p.more = [&](children& top, plant_refs& own, std::size_t node) {
     if (node == 1)
-      top.add<panel>(child_spec{.id = "slow", .capacity = 3, .overflow = policy}, own.alerts,
+      top.add<panel>(child_options{.id = "slow", .capacity = 3, .overflow = policy}, own.alerts,
                      "north", &p.other);
   };
   p.start();

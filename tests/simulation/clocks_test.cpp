@@ -5,7 +5,7 @@
 #include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/single/lease_format_private.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 #include <coppice/runtime/testing/memory_store.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -62,7 +62,8 @@ class failing_clerk : public actor<hopeless_order> {
 };
 ref<hopeless_order> hopeless_orders(children& top) {
   const auto clerk = top.add<failing_clerk>({.id = "clerk"});
-  return top.queue<hopeless_order>({.id = "orders", .retry = {.tries = 1}, .life = 1h}, clerk);
+  return top.queue<hopeless_order>(
+      {.id = "orders", .retry = {.max_attempts = 1}, .time_to_live = 1h}, clerk);
 }
 
 struct token {
@@ -72,7 +73,7 @@ struct get_token {
   static constexpr std::string_view name = "clocks.get_token";
   using reply = token;
 };
-class fenced_job : public single_actor<get_token> {
+class fenced_job : public singleton_actor<get_token> {
  public:
   token on(const get_token&) { return {term()}; }
 };
@@ -84,7 +85,7 @@ ref<top_up> wallets(children& top) {
   return top.keyed<wallet>({.id = "wallets", .idempotency_ttl = 1h});
 }
 tree_builder<ref<get_token>> job_named(const std::string& id) {
-  return [id](children& top) -> ref<get_token> { return top.single<fenced_job>(id); };
+  return [id](children& top) -> ref<get_token> { return top.singleton<fenced_job>(id); };
 }
 
 /// A node without peers. `store` may be null.
@@ -268,7 +269,8 @@ TEST_CASE("partitions whose dead letters expire together divide the pages") {
   lone_node<ref<hopeless_job>> shop{
       &store, [](children& top) {
         const auto worker = top.add<failing_worker>({.id = "worker"});
-        return top.queue<hopeless_job>({.id = "jobs", .retry = {.tries = 1}, .life = 5min}, worker);
+        return top.queue<hopeless_job>(
+            {.id = "jobs", .retry = {.max_attempts = 1}, .time_to_live = 5min}, worker);
       }};
   for (int i = 0; i < 1'600; ++i) shop.run.ask(shop.to, hopeless_job{}).value();
   shop.run.advance(1min);
@@ -337,7 +339,8 @@ TEST_CASE("dead letters outlast a clock that is ahead for a while") {
   lone_node<ref<hopeless_job>> shop{
       &store, [](children& top) {
         const auto worker = top.add<failing_worker>({.id = "worker"});
-        return top.queue<hopeless_job>({.id = "jobs", .retry = {.tries = 1}, .life = 2h}, worker);
+        return top.queue<hopeless_job>(
+            {.id = "jobs", .retry = {.max_attempts = 1}, .time_to_live = 2h}, worker);
       }};
   const auto deleted = [&shop] {
     return metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",

@@ -34,7 +34,7 @@ class contested_log : public durable<contested_state, append, read_all> {
   task<done> on(const append& request) {
     if (request.also == extra::commits_step) {
       ++change().writes;
-      auto saved = save_so_far();
+      auto saved = commit(*this);
       co_await saved;
     }
     auto working = pause(std::chrono::milliseconds{request.takes_ms});
@@ -65,7 +65,7 @@ struct contest {
                   const auto backlog = tree.queue<append>({.id = "backlog", .capacity = 100},
                                                           tree.add<stalled_consumer>("stalled"));
                   logs[node.index()] = tree.keyed<contested_log>("logs", backlog);
-                  detail::queue_options options{.id = "jobs", .role = "jobs"};
+                  queue_options options{.id = "jobs", .role = "jobs"};
                   options.retry.max_attempts = 1;
                   jobs[node.index()] = tree.queue<append>(options, ref<append>{logs[node.index()]});
                 },

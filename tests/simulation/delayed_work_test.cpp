@@ -194,8 +194,10 @@ struct workshop {
     to.restarting = top.add<restarting_clerk>({.id = "restarting", .reject_while_restarting = true},
                                               &shared, i);
     to.onlooker = top.add<onlooker>("onlooker", &shared, i, ref<order>{to.clerk});
-    to.keyed = top.keyed<keyed_clerk>(group_spec{.id = "keyed", .idle = 1s}, &shared, i);
-    const auto rooms = top.keyed<lounge>(group_spec{.id = "rooms", .idle = 5s}, &shared, i);
+    to.keyed =
+        top.keyed<keyed_clerk>(group_options{.id = "keyed", .passivate_after = 1s}, &shared, i);
+    const auto rooms =
+        top.keyed<lounge>(group_options{.id = "rooms", .passivate_after = 5s}, &shared, i);
     to.rooms = rooms;
     http::routes api;
     api.socket<order>("/rooms/{id}", rooms, {.presence = true});

@@ -35,19 +35,21 @@ struct scenario : environment {
   std::vector<trouble> troubled{};  ///< by receiver
   std::size_t depth = 0;  ///< the messages for each of them
   milliseconds work{0};  ///< how long a slow one takes for each
-  group_spec receivers{.id = "receivers"};
-  queue_spec queue{.id = "jobs"};
+  group_options receivers{.id = "receivers"};
+  queue_options queue{.id = "jobs"};
 
   bool uses_inbox() const { return via == route::deliver || via == route::reminder; }
-  std::size_t permits() const { return uses_inbox() ? receivers.inbox.in_hand : queue.in_hand; }
+  std::size_t permits() const {
+    return uses_inbox() ? receivers.inbox.max_in_flight : queue.in_hand;
+  }
   bool has_any(trouble kind) const { return std::ranges::find(troubled, kind) != troubled.end(); }
 
   /// How long a troubled receiver can keep a permit. A delivery waits while its actor restarts.
   milliseconds longest_attempt() const {
-    const milliseconds each = uses_inbox() ? receivers.inbox.each : queue.each;
+    const milliseconds each = uses_inbox() ? receivers.inbox.attempt_timeout : queue.each;
     if (has_any(trouble::hanging)) return each;
     milliseconds longest = has_any(trouble::slow) ? work : 50ms;
-    const backoff restarts = detail::copy_spec(receivers, 1).backoff;
+    const retry_options restarts = detail::copy_spec(receivers, 1).backoff;
     if (has_any(trouble::throwing)) longest = std::max(longest, restarts.most);
     if (has_any(trouble::parked)) longest = std::max(longest, restarts.most * restarts.tries);
     return std::min(longest, each);
@@ -87,7 +89,7 @@ void choose_receivers(scenario& s, random_source& random) {
 void leave_room(scenario& s) {
   const std::size_t messages = s.troubled.size() * s.depth;
   s.queue.most = std::max<std::uint64_t>(s.queue.most, 4 * messages);
-  s.receivers.inbox.most = std::max<std::uint64_t>(s.receivers.inbox.most, 4 * messages);
+  s.receivers.inbox.capacity = std::max<std::uint64_t>(s.receivers.inbox.capacity, 4 * messages);
   const auto actors = static_cast<std::uint32_t>(s.troubled.size() + healthy_receivers + 1);
   s.receivers.most = std::max(s.receivers.most, actors);
   s.queue.life = std::max<milliseconds>(s.queue.life, 1h);
@@ -107,11 +109,11 @@ scenario generate(std::uint64_t seed) {
   make_valid_for_keys(s.receivers);
   if (!s.uses_inbox()) vary(s.queue, random, rarity);
   if (rarity > 0 && random.one_in(2))
-    s.queue.in_hand = s.receivers.inbox.in_hand = random.pick({1u, 4u, 16u});
+    s.queue.in_hand = s.receivers.inbox.max_in_flight = random.pick({1u, 4u, 16u});
   choose_receivers(s, random);
   leave_room(s);
   if (s.has_any(trouble::hanging))  // long waits are costly, above all in a cluster
-    for (milliseconds* const each : {&s.queue.each, &s.receivers.inbox.each})
+    for (milliseconds* const each : {&s.queue.each, &s.receivers.inbox.attempt_timeout})
       *each = std::min<milliseconds>(*each, s.nodes == 1 ? 60s : 5s);
   if (s.nodes > 1) s.work = 2s;
   for (auto count = random.pick({0, 0, 1, 1, 2}); count > 0; --count) {
@@ -198,7 +200,7 @@ class receiver : public durable<job_count, job, set_reminders> {
     seen_.run->note("receiver " + key() + " begins a job");
     const std::optional<trouble> kind = trouble_of(j.receiver);
     if (kind == trouble::failing) co_return fail("deliberate failure");
-    if (kind == trouble::deferring) co_return not_now("deliberate delay");
+    if (kind == trouble::deferring) co_return retry_later("deliberate delay");
     if (kind == trouble::throwing || kind == trouble::parked)
       throw std::runtime_error{"deliberate exception"};
     if (kind) {

@@ -460,13 +460,13 @@ TEST_CASE("a stopping node's backlog leaves its groups their shutdown time") {
   three_trees<both> c{
       {}, true, [&](children& top, both& own, std::size_t i) {
         const auto node = static_cast<std::uint32_t>(i);
-        const group_spec spec{.id = "writers", .child = {.shutdown = 15s}};
+        const group_options spec{.id = "writers", .child = {.shutdown = 15s}};
         if (is_singleton)
           own.writers =
               top.singleton<writer>({.id = "writers", .child = {.shutdown = 15s}}, &flushed, node);
         else own.writers = top.replicas<writer>(spec, &flushed, node);
-        own.workers = top.replicas<worker>(group_spec{.id = "workers", .child = {.shutdown = 10s}},
-                                           setup{&finished});
+        own.workers = top.replicas<worker>(
+            group_options{.id = "workers", .child = {.shutdown = 10s}}, setup{&finished});
       }};
   c.start();
   c.run.advance(2s);
@@ -484,7 +484,7 @@ TEST_CASE("the shutdown time of an actor without `stopping` costs a stopping gro
   three_trees<ref<chore, locate>> c{
       {}, true, [&](children& top, ref<chore, locate>& own, std::size_t) {
         top.add<worker>({.id = "idle", .shutdown = infinity}, setup{&finished});
-        own = top.replicas<worker>(group_spec{.id = "workers"}, setup{&finished});
+        own = top.replicas<worker>(group_options{.id = "workers"}, setup{&finished});
       }};
   c.start();
   c.run.advance(2s);

@@ -38,7 +38,7 @@ struct roster_records {
 
 /// The node alpha has a supervised roster, which writes to `seen`.
 struct followed_cluster : roster_records, three_trees<roster::address> {
-  explicit followed_cluster(const child_spec& spec = {.id = "roster"})
+  explicit followed_cluster(const child_options& spec = {.id = "roster"})
       : three_trees{{}, false, [this, spec](children& top, roster::address& own, std::size_t node) {
                       if (node == 0) own = top.add<roster>(spec, &run[0].cluster(), &seen);
                     }} {
@@ -72,7 +72,7 @@ struct followed_cluster : roster_records, three_trees<roster::address> {
 }  // namespace
 
 TEST_CASE("an actor that follows at each start gets the members each time, and each change once") {
-  child_spec spec{.id = "roster"};
+  child_options spec{.id = "roster"};
   SUBCASE("with the default mailbox") {}
   SUBCASE("if it rejects messages during restarts") { spec.reject_while_restarting = true; }
   followed_cluster c{spec};

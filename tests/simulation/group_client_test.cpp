@@ -5,7 +5,7 @@
 #include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/durable.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 #include <algorithm>
 #include <vector>
@@ -49,10 +49,10 @@ struct counters : three_trees<no_refs> {
   static void build(children& top, no_refs&, std::size_t node) {
     if (node == client) return;
     top.keyed<stored_counter>("counters");
-    top.single<stored_counter>("stored_single");
+    top.singleton<stored_counter>("stored_single");
     top.keyed<plain_counter>("keyed");
-    top.single<plain_counter>("single");
-    top.replicas<plain_counter>(group_spec{.id = "replicas"});
+    top.singleton<plain_counter>("single");
+    top.replicas<plain_counter>(group_options{.id = "replicas"});
   }
   result<total> add(const std::string& id, const std::string& key, std::size_t from = client) {
     return ask(from, run[from].cluster().group<increment>("/app/" + id), increment{key});

@@ -49,7 +49,7 @@ class cluster_with_keepers : public cluster_of_groups {
       : cluster_of_groups{{.add = [this](testing::simulated_node& n, children& top) {
           const ref<slow_answer> source = top.add<slow_source>("polled");
           const ref<kept_request, blocking_job> group =
-              top.keyed<slot_keeper>(group_spec{.id = "keepers", .role = "host"}, source,
+              top.keyed<slot_keeper>(group_options{.id = "keepers", .role = "host"}, source,
                                      static_cast<std::uint32_t>(n.index()));
           if (n.index() == 0) keepers_ = group;
         }}} {}

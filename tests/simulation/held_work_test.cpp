@@ -115,9 +115,9 @@ struct desks {
     to.open = top.add<open_desk>({.id = "open", .capacity = desk_capacity}, &log);
     to.open_sender = top.add<careful_sender>("open-sender", &log, ref<memo>{to.open});
     to.sender = top.add<careful_sender>("sender", &log, ref<memo>{to.plain});
-    to.keyed = top.keyed<desk>(group_spec{.id = "keyed", .idle = 5s}, &log);
+    to.keyed = top.keyed<desk>(group_options{.id = "keyed", .passivate_after = 5s}, &log);
     to.stored = top.keyed<durable_desk>(
-        group_spec{.id = "stored", .child = {.capacity = desk_capacity}}, &log);
+        group_options{.id = "stored", .child = {.capacity = desk_capacity}}, &log);
   }
   template <class To, class E>
   void send(To refs::*to, const E& event) {

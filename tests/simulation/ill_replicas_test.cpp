@@ -56,7 +56,7 @@ struct three_hosts {
                        .add =
                            [this](testing::simulated_node& n, children& top) {
                              groups.at(n.index()) = top.replicas<responder>(
-                                 {.id = "responders", .role = "host", .copies = 4},
+                                 {.id = "responders", .role = "host", .replicas = 4},
                                  &nodes.at(n.index()));
                            },
                        .adjust =

@@ -24,7 +24,7 @@ struct deposit {
 struct last_balance {
   int account = 1;
   static constexpr auto key = &last_balance::account;
-  static constexpr bool may_be_old = true;
+  static constexpr bool allow_stale_read = true;
   using reply = balance;
 };
 class wallet : public durable<balance, deposit, last_balance> {

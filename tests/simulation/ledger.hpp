@@ -60,7 +60,7 @@ class account : public durable<book, note, read_all> {
     if (!n.in_steps || std::find(all.begin(), all.end(), n.number) == all.end())
       change().entries.push_back(n.number);
     if (n.in_steps) {
-      auto saved = save_so_far();
+      auto saved = commit(*this);
       co_await saved;
     }
     if (n.takes_ms > 0) {
@@ -92,7 +92,8 @@ struct ledger {
                    store.connect(n);
                    trees[n.index()].emplace(n.system(), "bank", [&](children& bank) {
                      accounts[n.index()] = bank.keyed<account>(
-                         {.id = "accounts", .child = {.backoff = {.first = 1ms, .most = 50ms}}});
+                         {.id = "accounts",
+                          .child = {.backoff = {.initial_delay = 1ms, .max_delay = 50ms}}});
                      if (besides) besides(n, bank);
                    });
                    n.run().run_until_idle();

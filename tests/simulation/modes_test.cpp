@@ -49,7 +49,8 @@ struct shop_with_modes {
       auto& tree = trees.at(i).emplace(n.system(), "shop", [this, i](children& top) {
         mode_spec spec{.id = "basic", .recover_after = 1s};
         if (has_group) {
-          tips.at(i) = top.replicas<slow_adviser>({.id = "tips", .role = "back", .in_hand = 1});
+          tips.at(i) =
+              top.replicas<slow_adviser>({.id = "tips", .role = "back", .max_in_flight = 1});
           spec.when = {tips.at(i)};
         }
         basic.at(i) = top.mode(spec);

@@ -93,7 +93,7 @@ struct office {
                    planted_fault::apply_to(n.system());
                    trees[n.index()].emplace(n.system(), "shop", [this, &n](children& shop) {
                      clerks[n.index()] = shop.replicas<clerk>(
-                         {.id = "clerks", .role = "back", .copies = 2}, n.name(), &booked,
+                         {.id = "clerks", .role = "back", .replicas = 2}, n.name(), &booked,
                          [this, at = n.index()] {
                            run.after(100us, [this, at] { run.end(at, testing::crash::killed); });
                          });

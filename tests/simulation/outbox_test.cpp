@@ -250,7 +250,7 @@ ref<pay> add_payers(children& top, const ref<E>& to) {
 }
 template <class E>
 ref<E> add_accounts(children& top, amounts* handled) {
-  const inbox_spec inbox{.retry = {100ms, 1s, 100}};
+  const inbox_options inbox{.retry = {100ms, 1s, 100}};
   return top.keyed<account<E>>({.id = "accounts", .role = "back", .inbox = inbox}, handled);
 }
 /// The payers run on "front", and the accounts on the two other nodes.

@@ -2,7 +2,7 @@
 // Two processes of a one-node service on one memory store, with each kind of durable receiver.
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/queue/topic.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/runtime/testing/memory_store.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -47,7 +47,7 @@ struct voting_service {
     detail::context_of(detail::core_of(run.system())).rules.identify_commits = identifies_commits;
     store.connect(run);
     tree.emplace(run.system(), "polls", [this, by](children& top) {
-      if (by == entrance::singleton) boxes = top.single<ballot_box>("box");
+      if (by == entrance::singleton) boxes = top.singleton<ballot_box>("box");
       else boxes = top.keyed<ballot_box>("boxes");
       input = boxes;
       if (by == entrance::queue) input = top.queue<vote>("votes", boxes);

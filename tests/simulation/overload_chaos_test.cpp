@@ -70,7 +70,7 @@ class plan_generator {
                                        keyed, singleton, durable_singleton};
     const std::size_t choice = seed_ % std::size(kinds);
     plan_.service.receiver = kinds[choice];
-    group_spec& group = plan_.service.group;
+    group_options& group = plan_.service.group;
     if (any(2) == 0) group.role = "back";
     if (kinds[choice] == keyed || kinds[choice] == durable) plan_.slots = plan_.keys = 1 + any(3);
     if (!plan_.is_pool()) return;
@@ -89,7 +89,7 @@ class plan_generator {
   }
 
   void draw_guard() {
-    guard_spec& guard = plan_.service.guard.emplace(guard_spec{.id = "guard"});
+    guard_options& guard = plan_.service.guard.emplace(guard_options{.id = "guard"});
     if (any(3) > 0) guard.in_hand = static_cast<std::uint32_t>(1 + any(4));
     if (any(4) == 0) guard.per_second = 20;
     if (any(3) == 0) guard.max_wait = milliseconds{50 + any(400)};
@@ -125,7 +125,7 @@ std::string describe(const overload_plan& plan) {
     text << "; guard in_hand=" << s.guard->in_hand << " per_second=" << s.guard->per_second
          << " max_wait=" << s.guard->max_wait.count();
   if (s.queue)
-    text << "; queue tries=" << s.queue->retry.tries
+    text << "; queue tries=" << s.queue->retry.max_attempts
          << " optional=" << (s.queued == request_kind::optional);
   text << "; load=" << plan.factor << "x keys=" << plan.keys
        << " priorities=" << plan.has_priorities << " faults=" << plan.faults.size();
@@ -276,7 +276,7 @@ class overload_run {
     expect(cluster_.overloaded() == 0, "coppice_overloaded is still 1");
     expect(cluster_.queue_metric("dead") == 0, "the queue has dead letters");
     expect(cluster_.notices_handled == cluster_.notices_sent, "a one-way event was lost");
-    const group_spec& group = plan_.service.group;
+    const group_options& group = plan_.service.group;
     for (std::size_t node = 0; node < node_count; ++node) {
       const std::string where = " on node " + std::to_string(node);
       // If the end of a peer's overload was lost in a fault, its last report has to expire.

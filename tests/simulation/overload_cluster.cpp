@@ -4,7 +4,7 @@
 #include <coppice/actors/metrics.hpp>
 #include <coppice/actors/priority.hpp>
 #include <coppice/runtime/queue/queue.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/mode.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
 
@@ -161,13 +161,13 @@ result<typename E::reply> ask_and_wait(testing::simulation& run, std::size_t nod
 }
 
 jobs_ref add_receiver(children& top, overload_cluster* cluster) {
-  const group_spec& group = cluster->spec.group;
+  const group_options& group = cluster->spec.group;
   switch (cluster->spec.receiver) {
     case receiver_kind::pool: return top.replicas<plain_worker>(group, cluster);
     case receiver_kind::keyed: return top.keyed<plain_worker>(group, cluster);
     case receiver_kind::durable: return top.keyed<durable_worker>(group, cluster);
-    case receiver_kind::singleton: return top.single<plain_worker>(group, cluster);
-    case receiver_kind::durable_singleton: return top.single<durable_worker>(group, cluster);
+    case receiver_kind::singleton: return top.singleton<plain_worker>(group, cluster);
+    case receiver_kind::durable_singleton: return top.singleton<durable_worker>(group, cluster);
   }
   return {};
 }

@@ -4,7 +4,7 @@
 #include <coppice/runtime/testing/memory_store.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <chrono>
 #include <cstddef>
@@ -29,10 +29,10 @@ enum class request_kind : std::uint8_t { normal, idempotent, critical, optional 
 /// mode depends on the first of these.
 struct service_spec {
   receiver_kind receiver = receiver_kind::pool;
-  coppice::group_spec group{.id = "workers"};
+  coppice::group_options group{.id = "workers"};
   milliseconds work{20};  ///< the duration of a handler
-  std::optional<coppice::guard_spec> guard{};
-  std::optional<coppice::queue_spec> queue{};
+  std::optional<coppice::guard_options> guard{};
+  std::optional<coppice::queue_options> queue{};
   /// A queue takes one type, whatever the kind of a request: this one, `normal` or `optional`.
   request_kind queued = request_kind::normal;
 

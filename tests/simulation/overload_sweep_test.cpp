@@ -31,10 +31,13 @@ std::vector<setup> setups() {
   using enum receiver_kind;
   const auto on = [](const char* role, std::uint32_t copies = 1, std::uint32_t in_flight = 0,
                      std::uint32_t most = 0) {
-    return coppice::group_spec{
-        .id = "workers", .role = role, .copies = copies, .in_hand = in_flight, .max_copies = most};
+    return coppice::group_options{.id = "workers",
+                                  .role = role,
+                                  .replicas = copies,
+                                  .max_in_flight = in_flight,
+                                  .max_replicas = most};
   };
-  const coppice::guard_spec limit{.id = "guard", .in_hand = 2},
+  const coppice::guard_options limit{.id = "guard", .max_in_flight = 2},
       rate{.id = "guard", .per_second = 40};
   return {{"one node: a mailbox", {pool, on("front"), 24ms}, 40},
           {"one node: a key", {keyed, on("front"), 24ms}, 40},
@@ -107,7 +110,8 @@ TEST_CASE("an overloaded receiver answers at its capacity in every window of two
 }
 
 TEST_CASE("pools on other nodes grow to their maximum, and the replicas that are wanted add up") {
-  overload_cluster c{1, {.group = {.id = "workers", .in_hand = 1, .max_copies = 4}, .work = 49ms}};
+  overload_cluster c{
+      1, {.group = {.id = "workers", .max_in_flight = 1, .max_replicas = 4}, .work = 49ms}};
   for (span at{0}; at < 4s; at += 2ms)
     c.run.after(at, [&c] { c.ask(0, "any", request_kind::normal, deadline); });
   c.run.advance(3'800ms);

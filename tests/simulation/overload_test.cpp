@@ -129,7 +129,8 @@ TEST_CASE("a pool grows when all of its callers are on a node without replicas")
 TEST_CASE("pools that are overloaded on all nodes do not pass their requests to each other") {
   constexpr milliseconds work = 200ms, load_time = 12s;
   constexpr double capacity = 3 * 1.0s / work, offered = 200;  // per node and second
-  overload_cluster c{1, {.group = {.id = "workers", .in_hand = 1, .max_copies = 3}, .work = work}};
+  overload_cluster c{
+      1, {.group = {.id = "workers", .max_in_flight = 1, .max_replicas = 3}, .work = work}};
   const span from = c.run.now() + 4 * timeout, to = c.run.now() + load_time;
   for (std::size_t node = 0; node < overload_cluster::nodes; ++node)
     offer(c, "any", 5ms, load_time, timeout, node);

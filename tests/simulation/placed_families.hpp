@@ -128,11 +128,11 @@ class styled_worker : public actor<job, next_poll, read_setting> {
 
 /// For `options::add_plain_group`.
 inline auto groups_of_style(worker_style style) {
-  return [style](children& top, const group_spec& spec, const place& at) -> ref<job> {
+  return [style](children& top, const group_options& spec, const place& at) -> ref<job> {
     const ref<answer_later> service = top.add<answering_service>(spec.id + "-service");
     if (at.of == replicas) return top.replicas<styled_worker>(spec, at, style, service);
     if (at.of == plain_keys) return top.keyed<styled_worker>(spec, at, style, service);
-    return top.single<styled_worker>(spec, at, style, service);
+    return top.singleton<styled_worker>(spec, at, style, service);
   };
 }
 

@@ -7,7 +7,7 @@
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/queue/queue.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/runtime/testing/memory_store.hpp>
 #include <coppice/runtime/testing/simulation.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -109,7 +109,7 @@ struct options {
   std::function<void(testing::simulation_options&)> adjust{};
   testing::memory_store_options store{.max_latency = 2ms};  ///< its seed is ignored
   /// Adds a group of other actors than `plain_worker`.
-  std::function<ref<job>(children&, const group_spec&, const place&)> add_plain_group{};
+  std::function<ref<job>(children&, const group_options&, const place&)> add_plain_group{};
   std::map<std::size_t, std::uint32_t> ranks{};  ///< by node, for all groups but the replicas
 };
 
@@ -392,21 +392,21 @@ inline void cluster_of_groups::build(testing::simulated_node& node, children& to
     return place{this, of, static_cast<std::uint32_t>(node.index()), source};
   };
   const auto spec = [&](kind of) {
-    return group_spec{
+    return group_options{
         .id = group_ids.at(of), .role = "host", .rank = of == replicas ? 0 : rank_of(node.index())};
   };
   const auto plain = [&](kind of) -> ref<job> {
     if (settings.add_plain_group) return settings.add_plain_group(top, spec(of), at(of));
     if (of == replicas) return top.replicas<plain_worker>(spec(of), at(of));
     if (of == plain_keys) return top.keyed<plain_worker>(spec(of), at(of));
-    return top.single<plain_worker>(spec(of), at(of));
+    return top.singleton<plain_worker>(spec(of), at(of));
   };
   if (settings.has_only_plain_keys) refs[node.index()][plain_keys] = plain(plain_keys);
   else
     refs[node.index()] = {
         plain(replicas), plain(plain_keys),
         top.keyed<durable_worker>(spec(durable_keys), at(durable_keys)), plain(plain_singleton),
-        top.single<durable_worker>(spec(durable_singleton), at(durable_singleton))};
+        top.singleton<durable_worker>(spec(durable_singleton), at(durable_singleton))};
   askers_[node.index()] = top.add<asker>("asker", this, node.index());
   if (settings.add) settings.add(node, top);
 }

@@ -95,7 +95,7 @@ class play {
                 [this](testing::simulated_node& n, children& top) {
                   const ref<queued_job> work = top.add<consumer>("consumer", &all_);
                   const ref<queued_job> queue =
-                      top.queue(queue_spec{.id = "jobs", .role = "host"}, work);
+                      top.queue(queue_options{.id = "jobs", .role = "host"}, work);
                   top.add<steady_sender>("sender", &all_, n.index(), queue);
                 },
             .add_plain_group = std::move(add_plain_group)}} {

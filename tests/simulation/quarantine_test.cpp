@@ -6,7 +6,7 @@
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 #include <doctest/doctest.h>
 
@@ -133,9 +133,9 @@ struct auction_house {
     nodes.run.advance(3s);
   }
   void build(testing::simulated_node& n, children& top) {
-    const auto on_two = [](const char* id) { return group_spec{.id = id, .role = role_of_two}; };
+    const auto on_two = [](const char* id) { return group_options{.id = id, .role = role_of_two}; };
     const auto lots = top.keyed<lot_actor>(on_two("lots"), &shared, n.index());
-    const auto one = top.single<lot_actor>(on_two("one"), &shared, n.index());
+    const auto one = top.singleton<lot_actor>(on_two("one"), &shared, n.index());
     refs& to = all[n.index()] = {{{"lots", lots}, {"one", one}}, {{"lots", lots}, {"one", one}}};
     to.bids["moving"] = top.replicas<moving_pricer>(on_two("moving"), &shared, n.index());
     to.bids["continuing"] =

@@ -39,7 +39,7 @@ class payee : public durable<book, paid, statement> {
   explicit payee(testing::simulation* run) : run_(run) {}
   task<result<done>> on(const paid& p) {
     if (!p.slow && run_->any(4) == 0) co_return fail("not today");
-    if (!p.slow && run_->any(6) == 0) co_return not_now("it is closed");
+    if (!p.slow && run_->any(6) == 0) co_return retry_later("it is closed");
     if (p.slow || run_->any(3) == 0) {
       auto working = pause(p.slow ? 1s : std::chrono::milliseconds{run_->any(15)});
       co_await working;
@@ -151,18 +151,20 @@ totals play(std::uint64_t seed, bool has_operator = false) {
   ref<statement> statements[3];
   ref<job> jobs[3];
   testing::simulation* run = nullptr;
-  const queue_spec spec{.id = "payments",
-                        .retry = {.first = 20ms, .most = 400ms, .tries = 1'000},
-                        .each = 2s,
-                        .in_hand = 8};
+  const queue_options spec{
+      .id = "payments",
+      .retry = {.initial_delay = 20ms, .max_delay = 400ms, .max_attempts = 1'000},
+      .max_in_flight = 8,
+      .attempt_timeout = 2s};
   ledger l{seed,
            {"alpha", "beta", "gamma"},
            [&](testing::simulated_node& n, children& bank) {
              const auto payees = bank.keyed<payee>(
-                 {.id = "payees", .child = {.backoff = {.first = 1ms, .most = 50ms}}}, &l.run);
+                 {.id = "payees", .child = {.backoff = {.initial_delay = 1ms, .max_delay = 50ms}}},
+                 &l.run);
              statements[n.index()] = payees;
              payments[n.index()] = bank.queue<paid>(spec, payees);
-             queue_spec others = spec;
+             queue_options others = spec;
              others.id = "jobs";
              others.role = "back";
              jobs[n.index()] =

@@ -352,7 +352,7 @@ TEST_CASE("reminders and the clients of `cluster::group` follow a group to a bet
   options settings{.optional = {1}};
   settings.add = [&](testing::simulated_node& n, children& top) {
     if (n.index() == 0) return;
-    const group_spec spec{.id = "sleepers", .rank = static_cast<std::uint32_t>(n.index())};
+    const group_options spec{.id = "sleepers", .rank = static_cast<std::uint32_t>(n.index())};
     top.keyed<sleeper>(spec, &woken_on, n.index());
   };
   cluster_of_groups c{settings};

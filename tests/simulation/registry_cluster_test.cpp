@@ -308,7 +308,7 @@ TEST_CASE("a full list over a slow link causes no suspicion and no bypass") {
   registry_site s{{.network = {.bandwidth = 1'000}}};
   std::array<ref<ping>, 3> responders;
   s.more = [&](children& top, site_refs&, std::size_t node) {
-    responders.at(node) = top.replicas<responder>(group_spec{.id = "responders"});
+    responders.at(node) = top.replicas<responder>(group_options{.id = "responders"});
   };
   s.start();
   s.run.end(1, testing::crash::killed);

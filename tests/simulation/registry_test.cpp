@@ -308,7 +308,7 @@ TEST_CASE("the refs in entries reach the replicas of all nodes") {
   ref<add_up> totals;
   s.more = [&](children& top, site_refs&, std::size_t node) {
     const auto all = top.add<coppice::registry<cache_entry>>("members");
-    top.replicas<cache>(group_spec{.id = "caches", .copies = 2}, all);
+    top.replicas<cache>(group_options{.id = "caches", .replicas = 2}, all);
     if (node == 0) totals = top.add<surveyor>("surveyor", all);
   };
   s.start();
@@ -344,7 +344,8 @@ TEST_CASE("a durable actor is listed and follows while it is active") {
   registry_site s{{}, true};
   std::array<ref<visit>, 3> accounts;
   s.more = [&](children& top, site_refs& own, std::size_t node) {
-    accounts.at(node) = top.keyed<account>(group_spec{.id = "accounts", .idle = 20s}, own.people);
+    accounts.at(node) =
+        top.keyed<account>(group_options{.id = "accounts", .passivate_after = 20s}, own.people);
   };
   s.start();
   s.ask(0, accounts[0], visit{"ada"}).value();

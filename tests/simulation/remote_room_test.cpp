@@ -240,7 +240,7 @@ TEST_CASE("a paced batch that arrives during the slow restart of a postponing re
     three_trees<gated_recorder::address> c{
         {}, false, [&](children& top, gated_recorder::address& own, std::size_t) {
           own = top.add<gated_recorder>(
-              {.id = "recorder", .capacity = 1'000, .backoff = {.first = 2s}}, &recorded);
+              {.id = "recorder", .capacity = 1'000, .backoff = {.initial_delay = 2s}}, &recorded);
         }};
     c.start();
     ref<upload> uploader;

@@ -77,7 +77,7 @@ struct overlap {
     process& own = *(processes[node.index()] = std::make_unique<process>());
     supervised_tree& tree = own.tree.emplace(node.system(), "service", [&](children& top) {
       own.recorders = top.keyed<slow_recorder>("recorders", &own.recorders);
-      detail::queue_options options{.id = "jobs"};
+      queue_options options{.id = "jobs"};
       options.retry.max_attempts = max_attempts;
       own.jobs = top.queue<add_number>(options, ref<add_number>{own.recorders});
     });

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Of a single no two begin a turn at the same time, while chance kills, stalls, cuts off, drains
 // and restarts the nodes, and takes their store away.
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 #include "ledger.hpp"
 #include "planted_fault.hpp"
@@ -24,7 +24,7 @@ struct job {
   using reply = done;
 };
 struct tick {};
-class lonely : public single_actor<job, tick> {
+class lonely : public singleton_actor<job, tick> {
  public:
   lonely(std::vector<turn_begins>* all, std::string node) : all_(all), node_(std::move(node)) {
     note();
@@ -82,7 +82,7 @@ outcome play(std::uint64_t seed) {
   ledger l{seed, {"alpha", "beta", "gamma"}, [&](testing::simulated_node& n, children& top) {
              for (int i = 0; i < singles; ++i)
                refs[n.index()] =
-                   top.single<lonely>("lonely-" + std::to_string(i), &all[i], n.name());
+                   top.singleton<lonely>("lonely-" + std::to_string(i), &all[i], n.name());
            }};
   outcome o;
   for (int i = 0; i < 25; ++i) {

@@ -2,7 +2,7 @@
 // A singleton that cannot start on one node is tried on the others.
 #include <coppice/actors/delegate.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/spawn_subtree.hpp>
 
 #include <stdexcept>
@@ -57,7 +57,7 @@ class tree_driver : public actor<locate, nudge> {
     spawn_subtree(*this, "healthy", [](children&) {}).value();
     device_ = spawn_subtree(*this, "device", [&](children& tree) {
                 return tree.add<driver<actor<locate, nudge>>>(
-                    child_spec{.id = "driver", .backoff = retries}, all, node);
+                    child_options{.id = "driver", .backoff = retries}, all, node);
               }).value();
   }
   void on(const locate& l, reply_slot<location> slot) {
@@ -94,9 +94,10 @@ struct workshop {
           }} {}
   workshop(bool with_state, std::size_t working)
       : workshop{working, [with_state](children& top, machines* of, std::size_t node) {
-                   return with_state ? top.single<driver<durable<location, locate, nudge>>>(
-                                           "driver", of, node)
-                                     : top.single<driver<actor<locate, nudge>>>("driver", of, node);
+                   return with_state
+                              ? top.singleton<driver<durable<location, locate, nudge>>>("driver",
+                                                                                        of, node)
+                              : top.singleton<driver<actor<locate, nudge>>>("driver", of, node);
                  }} {}
 
   void check_served() {
@@ -142,7 +143,7 @@ TEST_CASE("a singleton also moves on if a subtree that it spawns at its start ca
   for (std::size_t working = 0; working < 3; ++working) {
     CAPTURE(working);
     workshop w{working, [](children& top, machines* all, std::size_t node) {
-                 return top.single<tree_driver>("driver", all, node);
+                 return top.singleton<tree_driver>("driver", all, node);
                }};
     w.l.run.advance(20s);
     w.check_served();
@@ -154,22 +155,22 @@ TEST_CASE("a singleton also moves on if a subtree that it spawns at its start ca
 
 TEST_CASE("a preferred node that cannot start a singleton passes on its messages in order") {
   const auto rank_of = [](std::size_t node) {
-    return group_spec{.id = "driver", .rank = static_cast<std::uint32_t>(node)};
+    return group_options{.id = "driver", .rank = static_cast<std::uint32_t>(node)};
   };
   workshop::builder build = [&](children& top, machines* all, std::size_t node) {
-    return top.single<driver<actor<locate, nudge>>>(rank_of(node), all, node);
+    return top.singleton<driver<actor<locate, nudge>>>(rank_of(node), all, node);
   };
   int may_lose = 0;
   SUBCASE("a plain one") {}
   SUBCASE("a durable one") {
     build = [&](children& top, machines* all, std::size_t node) {
-      return top.single<driver<durable<location, locate, nudge>>>(rank_of(node), all, node);
+      return top.singleton<driver<durable<location, locate, nudge>>>(rank_of(node), all, node);
     };
   }
   SUBCASE("one whose subtree fails at once") {
     may_lose = 3;  // what it has handled before the first failure is in the tree's mailboxes
     build = [&](children& top, machines* all, std::size_t node) {
-      return top.single<tree_driver>(rank_of(node), all, node);
+      return top.singleton<tree_driver>(rank_of(node), all, node);
     };
   }
   workshop w{1, build};
@@ -201,12 +202,12 @@ TEST_CASE("a singleton moves on if its tree starts, but an actor of it never doe
   workshop::builder build;
   SUBCASE("that actor has a backoff") {
     build = [](children& top, machines* all, std::size_t node) {
-      return top.single<tree_driver>("driver", all, node, backoff{});
+      return top.singleton<tree_driver>("driver", all, node, retry_options{});
     };
   }
   SUBCASE("it is in a further subtree, so that the whole tree keeps giving up") {
     build = [](children& top, machines* all, std::size_t node) {
-      return top.single<outer_driver>("driver", all, node);
+      return top.singleton<outer_driver>("driver", all, node);
     };
   }
   for (std::size_t working = 0; working < 3; ++working) {
@@ -219,9 +220,9 @@ TEST_CASE("a singleton moves on if its tree starts, but an actor of it never doe
 
 TEST_CASE("a tree whose actor with a backoff starts nowhere ends up on its preferred node") {
   workshop w{3, [](children& top, machines* all, std::size_t node) {
-               return top.single<tree_driver>(
-                   group_spec{.id = "driver", .rank = static_cast<std::uint32_t>(node)}, all, node,
-                   backoff{100ms, 1s, 1'000});
+               return top.singleton<tree_driver>(
+                   group_options{.id = "driver", .rank = static_cast<std::uint32_t>(node)}, all,
+                   node, retry_options{100ms, 1s, 1'000});
              }};
   w.l.run.advance(60s);
   w.all.working = 0;
@@ -238,8 +239,8 @@ TEST_CASE("two nodes that keep restarting do not keep a plain singleton from a t
   machines all{0};
   simulated_trees::three_trees<ref<locate>> c{
       {}, true, [&](children& top, ref<locate>& own, std::size_t node) {
-        const group_spec spec{.id = "single", .rank = has_ranks && node == 2 ? 1U : 0U};
-        own = top.single<driver<actor<locate>>>(spec, &all, all.working);
+        const group_options spec{.id = "single", .rank = has_ranks && node == 2 ? 1U : 0U};
+        own = top.singleton<driver<actor<locate>>>(spec, &all, all.working);
       }};
   c.start();
   c.run.advance(8s);

@@ -236,7 +236,7 @@ inline void busy_cluster::build(testing::simulated_node& node, children& top) {
   const std::size_t i = node.index();
   lookups[i] = top.replicas<finder>({.id = "finders", .role = "host"});
   const ref<chore> work = top.add<consumer>("consumer", this);
-  queues[i] = top.queue(queue_spec{.id = "chores", .role = "host"}, work);
+  queues[i] = top.queue(queue_options{.id = "chores", .role = "host"}, work);
   top.add<caller>("caller", this, i);
 }
 

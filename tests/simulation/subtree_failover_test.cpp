@@ -169,13 +169,13 @@ class owner : public actor<chore, locate> {
         return tree.subtree("s", [=](children& s) { return build(s, finished, shape::flat); });
       case shape::dynamic:
         return tree.add<hirer>(
-            "hirer",
-            tree.dynamic<hired_doer, hire>(
-                dynamic_spec{.own = {.id = "pool"}, .child = {.start_deadline = 1min}}, finished));
+            "hirer", tree.dynamic<hired_doer, hire>(
+                         dynamic_options{.own = {.id = "pool"}, .child = {.start_deadline = 1min}},
+                         finished));
       case shape::guarded: return tree.guard("guard", build(tree, finished, shape::flat));
       case shape::owning: return tree.add<owning_doer>("doer", finished);
       case shape::slow_start:
-        tree.add<doer>(child_spec{.id = "slow", .start_deadline = 1min}, finished, 20s);
+        tree.add<doer>(child_options{.id = "slow", .start_deadline = 1min}, finished, 20s);
         [[fallthrough]];
       default: return tree.add<doer>("doer", finished);
     }
@@ -214,7 +214,7 @@ struct try_later {
 struct unwilling : actor<try_later> {
   explicit unwilling(int* count) : finished(*count) {}
   result<done> on(const try_later&) {
-    if (++attempts < 5) return not_now("it is too early");
+    if (++attempts < 5) return retry_later("it is too early");
     return ++finished, done{};
   }
   int& finished;
@@ -311,7 +311,7 @@ TEST_CASE("a key's move waits for the retries of a guard in its subtree") {
   int finished = 0;
   ref<try_later> guarded;
   owners c{{.finished = &finished, .add = [&](children& tree) {
-              guarded = tree.guard(guard_spec{.id = "guard", .retry = {4s, 4s, 10}},
+              guarded = tree.guard(guard_options{.id = "guard", .retry = {4s, 4s, 10}},
                                    tree.add<unwilling>("unwilling", &finished));
             }}};
   std::optional<testing::executor::question<try_later>> asked;
@@ -334,7 +334,7 @@ TEST_CASE("an idle subtree does not delay a move") {
       unstartable() { throw std::runtime_error{"no"}; }
     };
     how.add = [&finished](children& tree) {
-      tree.subtree(child_spec{.id = "parked", .backoff = {1ms, 1h, 1}, .park = true},
+      tree.subtree(child_options{.id = "parked", .backoff = {1ms, 1h, 1}, .park = true},
                    [&](children& s) { s.add<unstartable>("a"), s.add<doer>("b", &finished); });
     };
   }

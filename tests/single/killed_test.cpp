@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A single on three real nodes: killed, and stopped in the middle of its work.
 #include <coppice/runtime/cluster/registry.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/spawn_child.hpp>
 
 #include <doctest/doctest.h>
@@ -41,7 +41,7 @@ std::vector<line> lines_in(const std::string& file) {
 struct tick {};
 /// Writes when it begins and ends a turn. What it keeps in another file takes nothing of a term
 /// before its last one's: so nobody writes there whose claim is over.
-class worker : public coppice::single_actor<tick> {
+class worker : public coppice::singleton_actor<tick> {
  public:
   worker(std::string to, std::string node) : to_(std::move(to)), node_(std::move(node)) {}
   void started() { send_every(1ms, tick{}); }
@@ -80,8 +80,9 @@ struct works : site {
   }
   std::unique_ptr<tools::process> start(const std::string& node) const {
     return std::make_unique<tools::process>([this, node] {
-      coppice::node here{options(node),
-                         [&](coppice::children& all) { all.single<worker>("worker", told, node); }};
+      coppice::node here{options(node), [&](coppice::children& all) {
+                           all.singleton<worker>("worker", told, node);
+                         }};
       if (!here.start()) return 1;
       std::this_thread::sleep_for(600s);
       return 0;
@@ -126,7 +127,7 @@ struct on_duty {
   static constexpr auto key = &on_duty::shift;
 };
 
-class resting : public coppice::single_actor<tick> {
+class resting : public coppice::singleton_actor<tick> {
  public:
   resting(pending what, coppice::ref<tick> to, const coppice::registry_ref<on_duty>& duties)
       : what_(what), reporter_(std::move(to)) {
@@ -156,8 +157,8 @@ struct resting_site : site {
       : node{[this, what] {
           coppice::node here{options("alpha"), [what](coppice::children& all) {
                                const auto duties = all.add<coppice::registry<on_duty>>("duties");
-                               all.single<resting>("resting", what, all.add<reporter>("reporter"),
-                                                   duties);
+                               all.singleton<resting>("resting", what,
+                                                      all.add<reporter>("reporter"), duties);
                              }};
           if (!here.start()) return 1;
           std::this_thread::sleep_for(600s);

@@ -21,8 +21,8 @@ std::vector<supervisor_spec> both_rules_when(auto_shutdown which, coppice::strat
 }
 
 /// A significant child.
-child_spec key(std::string id, coppice::restart type = transient) {
-  child_spec spec;
+child_options key(std::string id, coppice::restart type = transient) {
+  child_options spec;
   spec.id = std::move(id);
   spec.restart = type;
   spec.significant = true;
@@ -33,7 +33,7 @@ child_spec key(std::string id, coppice::restart type = transient) {
 
 TEST_CASE("which ends of which children shut their supervisor down") {
   struct row {
-    child_spec child;
+    child_options child;
     act how;
     bool shuts_down;
   };

@@ -89,7 +89,7 @@ class world {
     return s;
   }
   void add() {
-    child_spec p;
+    child_options p;
     p.restart = static_cast<coppice::restart>(below(3));
     p.keep_mailbox = !one_in(4);
     p.shutdown = one_in(4) ? brutal_kill : coppice::shutdown{milliseconds{below(100)}};
@@ -217,7 +217,7 @@ class world {
     if (b.state == life::running) {
       const auto more = b.handled - std::exchange(b.handled_before, b.handled);
       const bool of_use = more > (why.what() == exit_reason::kind::killed ? 0 : 1);
-      if (of_use || now_ - b.up_since >= specs_[c].backoff.most) b.row = 0;
+      if (of_use || now_ - b.up_since >= specs_[c].backoff.max_delay) b.row = 0;
       if (spec_.serial) b.posted = true;
     }
     b.state = life::down;
@@ -290,7 +290,7 @@ class world {
   void paused(const action& a, body& b) {
     ++pauses;
     ++b.row;
-    const backoff& how = specs_[a.child].backoff;
+    const retry_options& how = specs_[a.child].backoff;
     REQUIRE((b.row <= how.tries || b.is_parked));
     milliseconds whole = how.first;
     for (std::uint32_t n = 1; n < b.row && whole < how.most; ++n) whole *= 2;
@@ -325,7 +325,7 @@ class world {
   supervisor_spec spec_;
   decision mind_;
   std::vector<body> bodies_;
-  std::map<child_index, child_spec> specs_;
+  std::map<child_index, child_options> specs_;
   std::vector<action> out_;
   milliseconds now_{0};
   call_id last_call_ = 0;

@@ -12,9 +12,9 @@ using namespace stage;
 namespace {
 
 /// Pauses of 100, 200 and 400 ms, each cut to no less than its half, and nothing after them.
-constexpr backoff three_tries{.first = 100ms, .most = 400ms, .tries = 3};
+constexpr retry_options three_tries{.initial_delay = 100ms, .max_delay = 400ms, .max_attempts = 3};
 
-child_spec with_pauses(std::string id, bool park = false, backoff how = three_tries) {
+child_options with_pauses(std::string id, bool park = false, backoff how = three_tries) {
   return {.id = std::move(id), .backoff = how, .park = park};
 }
 
@@ -137,7 +137,7 @@ TEST_CASE("what is sent to a child that waits for its restart waits too, over fa
 }
 
 TEST_CASE("a child that rejects while it is restarted does so during its pause") {
-  child_spec rejecting = with_pauses("a");
+  child_options rejecting = with_pauses("a");
   rejecting.reject_while_restarting = true;
   family w{1, strict(), {rejecting}};
   w.tell(w.at["a"], crash());
@@ -245,7 +245,7 @@ TEST_CASE("a supervisor that is stopped or killed while a child waits ends at on
 TEST_CASE("a significant child that waits is there; so is one that waits behind another") {
   supervisor_spec rules = strict(rest_for_one);
   rules.auto_shutdown = auto_shutdown::all_significant;
-  const auto significant = [](child_spec spec) {
+  const auto significant = [](child_options spec) {
     spec.restart = transient;
     spec.significant = true;
     return spec;
@@ -339,7 +339,9 @@ TEST_CASE("a child whose tries are used up is parked: all that is sent to it is 
 }
 
 TEST_CASE("restart_child tries a parked child now; if that fails it stays parked") {
-  family w{1, strict(), {with_pauses("a", true, {.first = 1ms, .most = 1h, .tries = 1})}};
+  family w{1,
+           strict(),
+           {with_pauses("a", true, {.initial_delay = 1ms, .max_delay = 1h, .max_attempts = 1})}};
   fail_starts(*w.of("a"), 2);
   w.tell(w.at["a"], crash());
   w.run.advance(1ms);
@@ -461,7 +463,9 @@ TEST_CASE("the tree, its missing children and the reports say who waits, for how
       w.run.system(), "shop",
       [&](children& s) {
         self = s.self();
-        a = s.add<worker>(with_pauses("a", true, {.first = 4s, .most = 4s, .tries = 1}), w.of("a"));
+        a = s.add<worker>(
+            with_pauses("a", true, {.initial_delay = 4s, .max_delay = 4s, .max_attempts = 1}),
+            w.of("a"));
       },
       &told);
   w.run.run_until_idle();
@@ -518,30 +522,29 @@ TEST_CASE("a parked child leaves the memory of others' failures alone") {
 
 TEST_CASE("a backoff that cannot be meant is refused with what to change") {
   const auto spec = [](backoff how) {
-    return sentence(validate(child_spec{.id = "a", .backoff = how}));
+    return sentence(validate(child_options{.id = "a", .backoff = how}));
   };
   CHECK(spec({}) == "");
   CHECK(spec({1ms, 1ms, 1}) == "");
   CHECK(spec({1h, 24h, 1'000'000}) == "");
-  CHECK(spec({.first = 0ms}) ==
-        "invalid: child \"a\": its backoff has an `initial_delay` (`first`) of 0 ms: choose 1 ms "
+  CHECK(spec({.initial_delay = 0ms}) ==
+        "invalid: child \"a\": its backoff has an `initial_delay` of 0 ms: choose 1 ms "
         "to 3600000 ms "
         "(1 h)");
-  CHECK(spec({.first = 2h, .most = 3h}).find("an `initial_delay` (`first`) of 7200000 ms") !=
+  CHECK(spec({.initial_delay = 2h, .max_delay = 3h}).find("an `initial_delay` of 7200000 ms") !=
         std::string::npos);
-  CHECK(spec({.most = 99ms}) ==
-        "invalid: child \"a\": its backoff has a `max_delay` (`most`) of 99 ms: choose 100 ms (the "
+  CHECK(spec({.max_delay = 99ms}) ==
+        "invalid: child \"a\": its backoff has a `max_delay` of 99 ms: choose 100 ms (the "
         "initial delay) to 86400000 ms (24 h)");
-  CHECK(
-      spec({.tries = 0}) ==
-      "invalid: child \"a\": its backoff has a `max_attempts` (`tries`) of 0: choose 1 to 1000000");
-  CHECK(sentence(validate(child_spec{.id = "a", .restart = temporary, .backoff = {}})) ==
+  CHECK(spec({.max_attempts = 0}) ==
+        "invalid: child \"a\": its backoff has a `max_attempts` of 0: choose 1 to 1000000");
+  CHECK(sentence(validate(child_options{.id = "a", .restart = temporary, .backoff = {}})) ==
         "invalid: child \"a\": a temporary child has no backoff, because it is never restarted: "
         "remove the backoff, or make the child permanent or transient");
-  CHECK(sentence(validate(child_spec{.id = "a", .park = true})) ==
+  CHECK(sentence(validate(child_options{.id = "a", .park = true})) ==
         "invalid: child \"a\": `park` requires a backoff: add "
         "one, as in .backoff = {}");
-  const child_spec parks{.id = "a", .backoff = {}, .park = true};
+  const child_options parks{.id = "a", .backoff = {}, .park = true};
   CHECK(validate(parks, supervisor_spec{}));
   for (const auto how : {one_for_all, rest_for_one})
     CHECK(sentence(validate(parks, supervisor_spec{.strategy = how})) ==

@@ -57,7 +57,7 @@ TEST_CASE("start_child of an id that is known is refused, according to whether i
 
 TEST_CASE("start_child with a spec that cannot be meant is refused with what to change") {
   family w{1, {}, {}};
-  const auto refused = [&](child_spec spec) {
+  const auto refused = [&](child_options spec) {
     return w.run.ask(w.self, w.hiring(std::move(spec))).error().message();
   };
   CHECK(refused({.id = ""}) ==
@@ -425,7 +425,7 @@ TEST_CASE("count_children counts specs, those that run, supervisors and workers"
 
 TEST_CASE("get_childspec answers the spec as it was given, whether the child runs or not") {
   for (const auto& rules : both_rules()) {
-    const child_spec given{.id = "a", .restart = transient, .shutdown = 3s, .capacity = 17};
+    const child_options given{.id = "a", .restart = transient, .shutdown = 3s, .capacity = 17};
     family w{1, rules, {given, {.id = "b"}}};
     CHECK(*w.run.ask(w.self, get_childspec{"a"}) == given);
     w.tell(w.at["a"], halt());
@@ -468,7 +468,7 @@ TEST_CASE("a long list is written in slices; what comes and goes meanwhile is no
   for (const auto seed : seeds) {
     CAPTURE(seed);
     for (const auto& rules : both_rules()) {
-      std::vector<child_spec> specs;
+      std::vector<child_options> specs;
       for (int i = 0; i < 1'000; ++i)
         specs.push_back({.id = std::to_string(i), .restart = temporary});
       family w{seed, rules, specs};
@@ -490,7 +490,7 @@ TEST_CASE("a long list is written in slices; what comes and goes meanwhile is no
 }
 
 TEST_CASE("a supervisor writes 64 long lists at a time, and refuses one more") {
-  std::vector<child_spec> specs;
+  std::vector<child_options> specs;
   for (int i = 0; i < 300; ++i) specs.push_back({.id = std::to_string(i)});
   family w{1, {}, specs};
   std::vector<testing::executor::question<which_children>> lists;

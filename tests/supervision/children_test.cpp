@@ -102,7 +102,7 @@ TEST_CASE("two children with one id are refused") {
 }
 
 TEST_CASE("a child's wrong spec is refused with what to change") {
-  const auto with = [](const child_spec& spec) {
+  const auto with = [](const child_options& spec) {
     return failure([spec](children& s) { s.add<worker>(spec, std::make_shared<habit>()); });
   };
   CHECK(with({}) == unbuilt +

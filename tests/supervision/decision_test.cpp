@@ -19,9 +19,9 @@ namespace {
 
 exit_reason crash() { return exit_reason{exit_reason::kind::crashed, make_cause("no paper")}; }
 
-child_spec child_with(coppice::restart restart, coppice::shutdown shutdown = 5s,
-                      bool keep_mailbox = true) {
-  child_spec p;
+child_options child_with(coppice::restart restart, coppice::shutdown shutdown = 5s,
+                         bool keep_mailbox = true) {
+  child_options p;
   p.restart = restart;
   p.shutdown = shutdown;
   p.keep_mailbox = keep_mailbox;
@@ -59,7 +59,7 @@ std::string in_words(const action& a) {
 
 /// A decision on virtual time whose actions are read as words; deadlines are kept apart.
 struct supervisor {
-  explicit supervisor(supervisor_spec spec, std::vector<child_spec> children = {})
+  explicit supervisor(supervisor_spec spec, std::vector<child_options> children = {})
       : mind(spec, {[](const void*, child_index c) { return "/shop/c" + std::to_string(c); }}) {
     for (const auto& c : children) mind.add(c);
   }
@@ -114,8 +114,8 @@ struct supervisor {
   exit_reason last_reason;
 };
 
-std::vector<child_spec> permanent_children(std::size_t n) {
-  return std::vector<child_spec>(n, child_with(permanent));
+std::vector<child_options> permanent_children(std::size_t n) {
+  return std::vector<child_options>(n, child_with(permanent));
 }
 
 }  // namespace
@@ -532,7 +532,7 @@ TEST_CASE("a child that fails to start before a stop has reached it is not retri
 }
 
 TEST_CASE("a significant child whose restart has failed is still there") {
-  child_spec key = child_with(transient);
+  child_options key = child_with(transient);
   key.significant = true;
   supervisor s{{.auto_shutdown = auto_shutdown::all_significant}, {key, key}};
   s.all_up();
@@ -625,7 +625,7 @@ class world {
   explicit world(std::uint32_t seed) : random_(seed), spec_(any_spec()), mind_(spec_) {
     const unsigned children = below(7);
     for (unsigned i = 0; i < children; ++i) {
-      const child_spec p = any_policy();
+      const child_options p = any_policy();
       temporary_.push_back(p.restart == coppice::restart::temporary);
       mind_.add(p);
     }
@@ -668,8 +668,8 @@ class world {
     s.stuck_limit = milliseconds{1 + random_() % 1000};
     return s;
   }
-  child_spec any_policy() {
-    child_spec p;
+  child_options any_policy() {
+    child_options p;
     p.restart = static_cast<coppice::restart>(random_() % 3);
     const auto how = random_() % 4;
     p.shutdown = how == 0   ? brutal_kill
@@ -902,9 +902,9 @@ TEST_CASE("whatever children do, a supervisor keeps order, keeps its budget and 
 }
 
 TEST_CASE("terminating an independent child during its backoff involves no sibling") {
-  child_spec backing_off = child_with(transient);
+  child_options backing_off = child_with(transient);
   backing_off.backoff = {100ms, 1s, 5};
-  supervisor s{{}, std::vector<child_spec>(3, backing_off)};
+  supervisor s{{}, std::vector<child_options>(3, backing_off)};
   s.all_up().stopped(0);
   s.crashed(2);
   REQUIRE(s.mind.state(0) == child_state::stopped);
@@ -914,7 +914,7 @@ TEST_CASE("terminating an independent child during its backoff involves no sibli
 }
 
 TEST_CASE("an overlapping start waits only for the previous constructor") {
-  supervisor s{{}, std::vector<child_spec>(4)};
+  supervisor s{{}, std::vector<child_options>(4)};
   s.mind.overlap_children();
   CHECK(s.begin() == "start 0#1");
   CHECK(s.constructed(0) == "start 1#1");
@@ -930,7 +930,7 @@ TEST_CASE("an overlapping start waits only for the previous constructor") {
 }
 
 TEST_CASE("a stop during an overlapping start begins no further child") {
-  supervisor s{{}, std::vector<child_spec>(3)};
+  supervisor s{{}, std::vector<child_options>(3)};
   s.mind.overlap_children();
   s.begin();
   s.constructed(0);
@@ -941,7 +941,7 @@ TEST_CASE("a stop during an overlapping start begins no further child") {
 }
 
 TEST_CASE("an overlapping start continues only when a late constructor has ended") {
-  supervisor s{{}, std::vector<child_spec>(2, {.backoff = {}})};
+  supervisor s{{}, std::vector<child_options>(2, {.backoff = {}})};
   s.mind.overlap_children();
   s.begin();
   CHECK(s.late(0) == "kill 0#1");
@@ -950,7 +950,7 @@ TEST_CASE("an overlapping start continues only when a late constructor has ended
 }
 
 TEST_CASE("an ordinary start does not continue after a constructor") {
-  supervisor s{{}, std::vector<child_spec>(2)};
+  supervisor s{{}, std::vector<child_options>(2)};
   s.begin();
   CHECK(s.constructed(0).empty());
   CHECK(s.started(0) == "start 1#1");

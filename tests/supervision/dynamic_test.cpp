@@ -9,10 +9,10 @@ using namespace stage;
 
 namespace {
 
-dynamic_spec with(child_spec child, supervisor_spec rules = patient({})) {
+dynamic_options with(child_options child, supervisor_spec rules = patient({})) {
   return {.child = std::move(child), .supervisor = rules};
 }
-std::vector<dynamic_spec> under_both_rules(const child_spec& child = {}) {
+std::vector<dynamic_options> under_both_rules(const child_options& child = {}) {
   return {with(child, patient({})), with(child, patient(otp))};
 }
 
@@ -121,8 +121,8 @@ TEST_CASE(
 }
 
 TEST_CASE("a dynamic supervisor takes no more children than it may have") {
-  dynamic_spec spec;
-  spec.most = 2;
+  dynamic_options spec;
+  spec.capacity = 2;
   crew w{1, spec};
   const address a = w.add("a");
   w.add("b");
@@ -339,11 +339,11 @@ TEST_CASE("restart, delete and start by spec are refused by a dynamic supervisor
 }
 
 TEST_CASE("get_childspec of a dynamic child is its template, also when it has ended") {
-  const child_spec like{.restart = transient, .shutdown = 3s, .capacity = 17};
+  const child_options like{.restart = transient, .shutdown = 3s, .capacity = 17};
   for (const auto& spec : under_both_rules(like)) {
     crew w{1, spec};
     const address a = w.add("a");
-    child_spec expected = like;
+    child_options expected = like;
     expected.id = "1";
     CHECK(*w.run.ask(w.staff, get_childspec{"1"}) == expected);
     CHECK(*w.run.ask(w.staff, get_childspec{.child = a}) == expected);
@@ -396,7 +396,7 @@ struct open_branch {
 };
 
 struct branches : world {
-  explicit branches(std::uint64_t seed, dynamic_spec spec = with({})) : world(seed) {
+  explicit branches(std::uint64_t seed, dynamic_options spec = with({})) : world(seed) {
     spec.own.id = "branches";
     open([this, spec](children& s) {
       s.intensity(100, 5s);
@@ -493,7 +493,8 @@ TEST_CASE("a supervisor that is a dynamic child and cannot start is answered why
 TEST_CASE("a new child has all its time, although one that has gone had less left of it") {
   for (const auto seed : seeds) {
     CAPTURE(seed);
-    crew w{seed, {.child = {.backoff = {.first = 10s, .most = 10s, .tries = 1}}}};
+    crew w{seed,
+           {.child = {.backoff = {.initial_delay = 10s, .max_delay = 10s, .max_attempts = 1}}}};
     w.tell(w.add("a"), crash());
     w.run.advance(3s);  // of 5 s for its start, and of 5 s at least for its pause
     CHECK(w.call(terminate_child{"1"}) == "done");

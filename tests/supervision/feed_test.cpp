@@ -278,7 +278,7 @@ struct turmoil : world {
       staff = s.dynamic<hired, hire>({.own = {.id = "staff"}, .supervisor = patient(rules)});
     });
   }
-  void add(children& to, child_spec spec) {
+  void add(children& to, child_options spec) {
     const auto h = habits(spec.id);
     spec.start_deadline = 1s;
     living.push_back(to.add<worker>(spec, h));

@@ -62,7 +62,7 @@ class copy_ : public actor<work, note, notice_all, act> {
 
 /// A tree with one group, `/shop/pool`.
 struct pool : world {
-  explicit pool(group_spec spec, std::uint64_t seed = 1) : world(seed) {
+  explicit pool(group_options spec, std::uint64_t seed = 1) : world(seed) {
     spec.id = "pool";
     open([this, spec](children& s) { all = s.replicas<copy_>(spec, &paper); });
   }
@@ -184,7 +184,7 @@ class blocking_replica : public actor<note> {
   stages* at_;
 };
 
-std::string refusal(const group_spec& spec) {
+std::string refusal(const group_options& spec) {
   const auto valid = validate(spec);
   return valid ? "" : valid.error().message();
 }
@@ -192,7 +192,7 @@ std::string refusal(const group_spec& spec) {
 }  // namespace
 
 TEST_CASE("a group answers like one actor, and is a supervisor of its copies") {
-  pool w{{.copies = 3}};
+  pool w{{.replicas = 3}};
   CHECK(w.all.path() == "/shop/pool");
   auto asked = w.begin();
   CHECK(pool::said(asked).size() == 1);
@@ -201,7 +201,7 @@ TEST_CASE("a group answers like one actor, and is a supervisor of its copies") {
 
 TEST_CASE("asks are spread over the copies") {
   for (const auto seed : seeds) {
-    pool w{{.copies = 3}, seed};
+    pool w{{.replicas = 3}, seed};
     std::vector<testing::executor::question<work>> asked;
     for (int i = 0; i < 60; ++i) asked.push_back(w.begin(1s, 2min));
     w.run.advance(60s);
@@ -216,7 +216,7 @@ TEST_CASE("asks are spread over the copies") {
 TEST_CASE("with in_hand a copy has so many asks at a time, and the others wait in their order") {
   for (const auto seed : seeds) {
     CAPTURE(seed);
-    pool w{{.copies = 2, .in_hand = 1}, seed};
+    pool w{{.replicas = 2, .max_in_flight = 1}, seed};
     std::vector<testing::executor::question<work>> asked;
     for (int i = 0; i < 4; ++i) asked.push_back(w.begin(i == 0 ? 1s : 3s));
     CHECK(w.paper.log.take() == "1 begins, 2 begins");
@@ -236,7 +236,7 @@ TEST_CASE("with in_hand a copy has so many asks at a time, and the others wait i
 }
 
 TEST_CASE("who has waited in vain learns why") {
-  pool w{{.copies = 2, .in_hand = 1}};
+  pool w{{.replicas = 2, .max_in_flight = 1}};
   const auto busy = std::make_pair(w.begin(1h, 2h), w.begin(1h, 2h));
   auto asked = w.begin(0ms, 500ms);
   w.run.advance(499ms);
@@ -247,12 +247,12 @@ TEST_CASE("who has waited in vain learns why") {
   REQUIRE_FALSE(r);
   CHECK(r.error().code() == errc::expired);
   CHECK(r.error().message().find("no replica was free within the deadline: of 2 local replicas, "
-                                 "2 are running, with a `max_in_flight` (`in_hand`) of 1") !=
+                                 "2 are running, with a `max_in_flight` of 1") !=
         std::string::npos);
 }
 
 TEST_CASE("at most 10,000 asks wait in line") {
-  pool w{{.copies = 1, .in_hand = 1}};
+  pool w{{.replicas = 1, .max_in_flight = 1}};
   std::vector<testing::executor::question<work>> asked;
   for (int i = 0; i < 10'002; ++i) asked.push_back(w.run.begin_ask(w.all, work{1ms}, 1h));
   w.run.run_until_idle();
@@ -266,7 +266,7 @@ TEST_CASE("at most 10,000 asks wait in line") {
 TEST_CASE("an ask that a copy had not begun when it crashed goes to another one") {
   for (const auto seed : seeds) {
     CAPTURE(seed);
-    pool w{{.copies = 2}, seed};
+    pool w{{.replicas = 2}, seed};
     std::vector<testing::executor::question<work>> asked;
     for (int i = 0; i < 20; ++i) asked.push_back(w.begin(1s, 1min));
     const std::string first = w.paper.log.take();
@@ -286,7 +286,7 @@ TEST_CASE("an ask that a copy had not begun when it crashed goes to another one"
 }
 
 TEST_CASE("a copy that crashes is back after a pause, and uses up nobody's restarts") {
-  pool w{{.copies = 2}};
+  pool w{{.replicas = 2}};
   for (int i = 0; i < 20; ++i) {
     w.tell(w.copy("1"), act{});
     for (int n = 0; n < 5; ++n) {
@@ -299,7 +299,7 @@ TEST_CASE("a copy that crashes is back after a pause, and uses up nobody's resta
 }
 
 TEST_CASE("asks wait while no copy runs, and are answered when one is back") {
-  pool w{{.copies = 2}};
+  pool w{{.replicas = 2}};
   w.paper.broken = {"1", "2"};
   kill(w.copy("1"));
   kill(w.copy("2"));
@@ -316,7 +316,7 @@ TEST_CASE("asks wait while no copy runs, and are answered when one is back") {
 }
 
 TEST_CASE("an event without an answer goes to one copy, or to all if it says so") {
-  pool w{{.copies = 3}};
+  pool w{{.replicas = 3}};
   w.tell(w.all, note{1});
   CHECK(w.paper.log.lines().size() == 1);
   w.paper.log.take();
@@ -327,7 +327,7 @@ TEST_CASE("an event without an answer goes to one copy, or to all if it says so"
 }
 
 TEST_CASE("an event waits for a copy that is being restarted if there is no other") {
-  pool w{{.copies = 1}};
+  pool w{{.replicas = 1}};
   kill(w.copy("1"));
   w.tell(w.all, note{7});
   CHECK(w.paper.log.take() == "");
@@ -336,7 +336,7 @@ TEST_CASE("an event waits for a copy that is being restarted if there is no othe
 }
 
 TEST_CASE("when the group ends all that waits is answered") {
-  pool w{{.copies = 1, .in_hand = 1}};
+  pool w{{.replicas = 1, .max_in_flight = 1}};
   auto in_hand = w.begin(1h, 2h), waits = w.begin(0ms, 2h);
   w.tree->request_stop();
   w.run.advance(10s);
@@ -471,7 +471,7 @@ TEST_CASE("replicas with threads of their own block together, except in their co
 }
 
 TEST_CASE("its copies can be stopped and started by hand, and no other child is added") {
-  pool w{{.copies = 2}};
+  pool w{{.replicas = 2}};
   CHECK(w.run.ask(w.group(), terminate_child{"1"}).has_value());
   auto asked = w.begin();
   CHECK(pool::said(asked) == "2");
@@ -511,7 +511,7 @@ TEST_CASE("a copy may ask its own group: another one answers, and if each waits 
     CAPTURE(seed);
     world w{seed};
     auto all = std::make_shared<ref<descend>>();
-    w.open([&](children& s) { *all = s.replicas<diver>({.id = "divers", .copies = 3}, all); });
+    w.open([&](children& s) { *all = s.replicas<diver>({.id = "divers", .replicas = 3}, all); });
     CHECK(w.run.ask(*all, descend{0}).has_value());
     CHECK(w.run.ask(*all, descend{2}).has_value());
     const auto then = w.run.now();
@@ -531,7 +531,8 @@ TEST_CASE("threads ask a group whose copies crash, and each ask has one end" *
   copy_::address all;
   supervised_tree tree{home, "shop",
                        [&](children& s) {
-                         all = s.replicas<copy_>({.id = "pool", .copies = 4, .in_hand = 2}, &paper);
+                         all = s.replicas<copy_>({.id = "pool", .replicas = 4, .max_in_flight = 2},
+                                                 &paper);
                        },
                        &told};
   REQUIRE(tree.wait_until_up(hang));
@@ -615,10 +616,10 @@ TEST_CASE("a group's ref is handed out like any other" * doctest::test_suite("re
 TEST_CASE("a wrong spec is refused with what to change") {
   CHECK(refusal({.id = "pool"}) == "");
   CHECK(refusal({}).find("a child has no id") != std::string::npos);
-  CHECK(refusal({.id = "pool", .copies = 0}).find("`replicas` (`copies`) is 0: choose 1 to 1000") !=
+  CHECK(refusal({.id = "pool", .replicas = 0}).find("`replicas` is 0: choose 1 to 1000") !=
         std::string::npos);
-  CHECK(refusal({.id = "pool", .copies = 1'001}).find("choose 1 to 1000") != std::string::npos);
-  CHECK(refusal({.id = "pool", .in_hand = 60'001}).find("or 0 for any number") !=
+  CHECK(refusal({.id = "pool", .replicas = 1'001}).find("choose 1 to 1000") != std::string::npos);
+  CHECK(refusal({.id = "pool", .max_in_flight = 60'001}).find("or 0 for any number") !=
         std::string::npos);
   CHECK(
       refusal({.id = "pool", .child = {.restart = temporary}}).find("its replicas are temporary") !=

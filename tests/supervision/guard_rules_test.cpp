@@ -55,7 +55,7 @@ TEST_CASE(
 }
 
 TEST_CASE("no more tries are under way than may be") {
-  guard_rules rules{{.id = "g", .in_hand = 2}};
+  guard_rules rules{{.id = "g", .max_in_flight = 2}};
   CHECK(rules.enter(0) == entry::allowed);
   CHECK(rules.enter(0) == entry::allowed);
   CHECK(rules.enter(0) == entry::wait);
@@ -83,7 +83,8 @@ TEST_CASE("no more tries begin within any second than may") {
 }
 
 TEST_CASE("the breaker opens when one more has failed in a row than may, and a probe closes it") {
-  guard_rules rules{{.id = "g", .breaker = {.first = 1s, .most = 4s, .tries = 3}}};
+  guard_rules rules{
+      {.id = "g", .breaker = {.initial_delay = 1s, .max_delay = 4s, .max_attempts = 3}}};
   for (int i = 0; i < 3; ++i) {
     CHECK(rules.enter(0) == entry::allowed);
     rules.ended(0, false, false, 0);
@@ -112,7 +113,8 @@ TEST_CASE("the breaker opens when one more has failed in a row than may, and a p
 }
 
 TEST_CASE("a probe that never ends does not keep the breaker open for ever") {
-  guard_rules rules{{.id = "g", .breaker = {.first = 1s, .most = 4s, .tries = 1}}};
+  guard_rules rules{
+      {.id = "g", .breaker = {.initial_delay = 1s, .max_delay = 4s, .max_attempts = 1}}};
   fail_until_shut(rules, 0);
   const tick first = rules.next_probe();
   REQUIRE(rules.enter(first) == entry::probe);
@@ -121,7 +123,8 @@ TEST_CASE("a probe that never ends does not keep the breaker open for ever") {
 }
 
 TEST_CASE("an ask is repeated as often as may be, and not beyond its deadline") {
-  guard_rules rules{{.id = "g", .retry = {.first = 100ms, .most = 200ms, .tries = 3}}};
+  guard_rules rules{
+      {.id = "g", .retry = {.initial_delay = 100ms, .max_delay = 200ms, .max_attempts = 3}}};
   constexpr tick late = 1'000'000;
   CHECK(rules.pause_before_next(1, 0, late, 0, 0) >= 50);
   CHECK(rules.pause_before_next(1, 0, late, 0, 50) <= 100);

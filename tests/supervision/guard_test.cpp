@@ -66,7 +66,7 @@ class bank : public actor<interleaved<charge>, interleaved<look_up>, interleaved
       co_await working;
     }
     --book_->inside;
-    if (today == how::not_yet) co_return not_now("it is closed");
+    if (today == how::not_yet) co_return retry_later("it is closed");
     if (today == how::refuses) co_return fail("no money");
     if (today == how::crashes) throw std::runtime_error("boom");
     co_return receipt{number};
@@ -76,7 +76,7 @@ class bank : public actor<interleaved<charge>, interleaved<look_up>, interleaved
 
 /// `/shop/bank`, and a guard before it.
 struct guarded_bank : world {
-  explicit guarded_bank(guard_spec spec = {}, std::uint64_t seed = 1) : world(seed) {
+  explicit guarded_bank(guard_options spec = {}, std::uint64_t seed = 1) : world(seed) {
     spec.id = "guard";
     open([this, spec](children& s) {
       s.spec() = patient({});
@@ -111,7 +111,7 @@ class till : public actor<charge> {
   ref<charge> bank_;
 };
 
-std::string refusal(const guard_spec& spec) {
+std::string refusal(const guard_options& spec) {
   const auto valid = validate(spec);
   return valid ? "" : valid.error().message();
 }
@@ -140,7 +140,7 @@ TEST_CASE("who asks through a guard need not know how to try again") {
   CHECK(w.run.ask(front, charge{5}, 5s)->number == 5);
 }
 
-TEST_CASE("a handler that says not_now is asked again, within the deadline") {
+TEST_CASE("a handler that says retry_later is asked again, within the deadline") {
   guarded_bank w;
   w.papers.next = {how::not_yet, how::not_yet};
   CHECK(w.ask(charge{1}) == "receipt 1");
@@ -205,7 +205,7 @@ TEST_CASE("after a try that may have been executed no later one says that it was
 }
 
 TEST_CASE("a try that takes too long is given up, and the next one may be quick") {
-  guarded_bank w{{.each = 200ms}};
+  guarded_bank w{{.attempt_timeout = 200ms}};
   w.papers.next = {how::hangs};
   CHECK(w.ask(look_up{1}) == "receipt 1");
   w.papers.next = {how::hangs};
@@ -214,7 +214,7 @@ TEST_CASE("a try that takes too long is given up, and the next one may be quick"
 }
 
 TEST_CASE("while all fail asks are refused at once, and one is let through now and then") {
-  guarded_bank w{{.breaker = {.first = 1s, .most = 30s, .tries = 2}}};
+  guarded_bank w{{.breaker = {.initial_delay = 1s, .max_delay = 30s, .max_attempts = 2}}};
   w.papers.next = {how::crashes, how::crashes, how::crashes, how::crashes};
   for (int i = 0; i < 3; ++i) CHECK(w.code() == "crashed");
   w.papers.log.take();
@@ -246,7 +246,7 @@ TEST_CASE("a guard may only limit, and neither repeat nor refuse") {
 }
 
 TEST_CASE("as many asks are under way as may be, and the others wait in their order") {
-  guarded_bank w{{.in_hand = 2}};
+  guarded_bank w{{.max_in_flight = 2}};
   w.papers.takes = 100ms;
   std::vector<testing::executor::question<charge>> asked;
   for (int i = 1; i <= 6; ++i) asked.push_back(w.run.begin_ask(w.all, charge{i}, 5s));
@@ -369,7 +369,7 @@ TEST_CASE("an event that cannot be copied harms nobody else") {
 }
 
 TEST_CASE("a guard that is told to stop waits for what is under way") {
-  guarded_bank w{{.in_hand = 1}};
+  guarded_bank w{{.max_in_flight = 1}};
   w.papers.takes = 1s;
   auto first = w.run.begin_ask(w.all, charge{1}, 5s),
        second = w.run.begin_ask(w.all, charge{2}, 5s);
@@ -384,7 +384,7 @@ TEST_CASE("a guard that is told to stop waits for what is under way") {
 }
 
 TEST_CASE("when a guard ends, those who wait there are told") {
-  guarded_bank w{{.in_hand = 1}};
+  guarded_bank w{{.max_in_flight = 1}};
   w.papers.takes = 1s;
   auto first = w.run.begin_ask(w.all, charge{1}, 5s),
        second = w.run.begin_ask(w.all, charge{2}, 5s);
@@ -403,10 +403,10 @@ TEST_CASE(
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     CAPTURE(seed);
     std::mt19937_64 random{seed};
-    guarded_bank w{{.retry = {.first = 10ms, .most = 100ms, .tries = 4},
-                    .each = random() % 2 ? 80ms : 0ms,
-                    .breaker = {.first = 50ms, .most = 200ms, .tries = 5},
-                    .in_hand = static_cast<std::uint32_t>(random() % 4),
+    guarded_bank w{{.retry = {.initial_delay = 10ms, .max_delay = 100ms, .max_attempts = 4},
+                    .attempt_timeout = random() % 2 ? 80ms : 0ms,
+                    .breaker = {.initial_delay = 50ms, .max_delay = 200ms, .max_attempts = 5},
+                    .max_in_flight = static_cast<std::uint32_t>(random() % 4),
                     .per_second = random() % 2 ? 0u : 60u},
                    seed};
     w.papers.takes = 5ms;
@@ -443,15 +443,14 @@ TEST_CASE("a guard's spec that makes no sense is refused with what to change") {
   CHECK(refusal({.id = "g"}).empty());
   CHECK(refusal({.id = "g", .retry = no_backoff, .breaker = no_backoff}).empty());
   CHECK(refusal({}).find("has no id") != std::string::npos);
-  CHECK(refusal({.id = "g", .retry = {.first = 0ms}})
+  CHECK(refusal({.id = "g", .retry = {.initial_delay = 0ms}})
             .find("guard \"g\": its retry has an `initial_delay`") != std::string::npos);
-  CHECK(refusal({.id = "g", .breaker = {.tries = 0}})
-            .find("its breaker has a `max_attempts` (`tries`) of 0") != std::string::npos);
-  CHECK(
-      refusal({.id = "g", .each = -1ms}).find("`attempt_timeout` (`each`) is -1 ms: choose 1 ms") !=
-      std::string::npos);
-  CHECK(refusal({.id = "g", .in_hand = 70'000})
-            .find("`max_in_flight` (`in_hand`) is 70000: choose 1 to 60000") != std::string::npos);
+  CHECK(refusal({.id = "g", .breaker = {.max_attempts = 0}})
+            .find("its breaker has a `max_attempts` of 0") != std::string::npos);
+  CHECK(refusal({.id = "g", .attempt_timeout = -1ms})
+            .find("`attempt_timeout` is -1 ms: choose 1 ms") != std::string::npos);
+  CHECK(refusal({.id = "g", .max_in_flight = 70'000})
+            .find("`max_in_flight` is 70000: choose 1 to 60000") != std::string::npos);
   CHECK(refusal({.id = "g", .per_second = 200'000}).find("choose 1 to 100000") !=
         std::string::npos);
   world w;

@@ -161,7 +161,7 @@ TEST_CASE("outages that are shorter than `after` do not add up") {
 TEST_CASE("an overloaded group turns a mode on, and a group with a similar name does not") {
   mode of_pool, of_other;
   service s{[&](children& top, ledger* book) {
-    const auto pool = top.replicas<server>({.id = "pool", .copies = 2}, book);
+    const auto pool = top.replicas<server>({.id = "pool", .replicas = 2}, book);
     of_pool = top.mode({.id = "basic", .when = {pool}, .recover_after = 5s});
     of_other = top.mode({.id = "other", .when = {top.add<server>("poo", book)}});
     return pool;

@@ -27,7 +27,7 @@ struct receiver_kind {
 };
 
 job_ref add_four(children& top, ledger* book) {
-  return top.replicas<server>({.id = "target", .copies = 4}, book);
+  return top.replicas<server>({.id = "target", .replicas = 4}, book);
 }
 
 /// The one that sheds is `/shop/receiver`.
@@ -41,16 +41,16 @@ const std::vector<receiver_kind> kinds{
      }},
     {"a pool's mailboxes", 80,
      [](children& top, ledger* book, milliseconds max_wait) {
-       return top.replicas<server>({.id = "receiver", .copies = 4, .max_wait = max_wait}, book);
+       return top.replicas<server>({.id = "receiver", .replicas = 4, .max_wait = max_wait}, book);
      }},
     {"a pool's wait queue", 80,
      [](children& top, ledger* book, milliseconds max_wait) {
        return top.replicas<server>(
-           {.id = "receiver", .copies = 4, .in_hand = 1, .max_wait = max_wait}, book);
+           {.id = "receiver", .replicas = 4, .max_in_flight = 1, .max_wait = max_wait}, book);
      }},
     {"a guard's concurrency limit", 20,
      [](children& top, ledger* book, milliseconds max_wait) {
-       return top.guard({.id = "receiver", .in_hand = 1, .max_wait = max_wait},
+       return top.guard({.id = "receiver", .max_in_flight = 1, .max_wait = max_wait},
                         add_four(top, book));
      }},
     {"a guard's rate limit", 10,
@@ -270,9 +270,9 @@ TEST_CASE("max_wait keeps an overloaded receiver at its capacity") {
 }
 
 TEST_CASE("a max_wait out of range is refused") {
-  CHECK(validate(group_spec{.id = "a", .max_wait = 24h}));
-  CHECK_FALSE(validate(group_spec{.id = "a", .max_wait = -1ms}));
-  CHECK_FALSE(validate(guard_spec{.id = "a", .max_wait = 25h}));
+  CHECK(validate(group_options{.id = "a", .max_wait = 24h}));
+  CHECK_FALSE(validate(group_options{.id = "a", .max_wait = -1ms}));
+  CHECK_FALSE(validate(guard_options{.id = "a", .max_wait = 25h}));
 }
 
 TEST_CASE("no call of a supervisor or a group is ever shed") {

@@ -21,7 +21,7 @@ struct stranger : actor<echo> {
 
 /// The supervised actor `/app/p`.
 struct family : supervision_observer {
-  explicit family(hooks own = {}, child_spec spec = {}) {
+  explicit family(hooks own = {}, child_options spec = {}) {
     own.journal = &journal;
     spec.id = "p";
     tree.emplace(

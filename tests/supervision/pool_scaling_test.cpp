@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Pools whose size follows the load: `group_spec::max_copies`.
+// Pools whose size follows the load: `group_options::max_replicas`.
 #include "offered_load.hpp"
 
 #include <doctest/doctest.h>
@@ -26,7 +26,8 @@ struct elastic_service : service {
       : service(
             [max_copies](children& top, ledger* to) {
               return top.replicas<server>(
-                  {.id = "pool", .copies = 4, .in_hand = 1, .max_copies = max_copies}, to);
+                  {.id = "pool", .replicas = 4, .max_in_flight = 1, .max_replicas = max_copies},
+                  to);
             },
             seed) {
     book.service_time = 1s;
@@ -79,8 +80,8 @@ class slow_reader : public actor<job, note> {
 struct reader_pool : stage::world {
   reader_pool() {
     open([this](children& top) {
-      pool = top.replicas<slow_reader>({.id = "pool", .copies = 1, .in_hand = 1, .max_copies = 4},
-                                       &counts);
+      pool = top.replicas<slow_reader>(
+          {.id = "pool", .replicas = 1, .max_in_flight = 1, .max_replicas = 4}, &counts);
     });
   }
   ~reader_pool() { stop(); }
@@ -264,15 +265,14 @@ TEST_CASE("max_copies is refused where it cannot work") {
     w.open(build);
     return w.ended();
   };
-  const auto pool = [](const group_spec& spec) {
+  const auto pool = [](const group_options& spec) {
     return [spec](children& top) { top.replicas<server>(spec, nullptr); };
   };
-  CHECK(
-      failure_of(pool({.id = "p", .max_copies = 4})).find("requires `max_in_flight` (`in_hand`)") !=
-      std::string::npos);
-  CHECK(failure_of(pool({.id = "p", .copies = 4, .in_hand = 1, .max_copies = 3}))
+  CHECK(failure_of(pool({.id = "p", .max_replicas = 4})).find("requires `max_in_flight`") !=
+        std::string::npos);
+  CHECK(failure_of(pool({.id = "p", .replicas = 4, .max_in_flight = 1, .max_replicas = 3}))
             .find("choose 4 (`replicas`) to 1000") != std::string::npos);
   CHECK(failure_of([](children& top) {
-          top.keyed<server>({.id = "p", .max_copies = 4}, nullptr);
+          top.keyed<server>({.id = "p", .max_replicas = 4}, nullptr);
         }).find("`max_copies`") != std::string::npos);
 }

@@ -54,7 +54,7 @@ class desk : public actor<letter, interleaved<slow_letter>, echo, interleaved<co
 
 /// A supervised actor that postpones letters and echoes.
 struct office {
-  explicit office(child_spec spec = {}) {
+  explicit office(child_options spec = {}) {
     spec.id = "desk";
     tree.emplace(run.system(), "app",
                  [this, spec](children& top) { at = top.add<desk>(spec, &seen); });
@@ -165,12 +165,12 @@ TEST_CASE("postponed messages survive a crash at the head of the mailbox") {
 }
 
 TEST_CASE("postponed messages leave the mailbox's limits to new ones during a restart") {
-  child_spec spec{.capacity = 2, .backoff = {.first = 1s}};
+  child_options spec{.capacity = 2, .backoff = {.initial_delay = 1s}};
   std::size_t size = 8;
   SUBCASE("capacity") {}
   SUBCASE("drop_newest") { spec.overflow = overflow::drop_newest; }
   SUBCASE("mailbox_bytes") {
-    spec = {.mailbox_bytes = 100'000, .backoff = {.first = 1s}};
+    spec = {.mailbox_bytes = 100'000, .backoff = {.initial_delay = 1s}};
     size = 40'000;
   }
   office o{spec};

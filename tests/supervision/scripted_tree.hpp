@@ -63,7 +63,7 @@ struct real_tree {
     return how;
   }
 
-  static child_spec spec_of(const reference::child& c) {
+  static child_options spec_of(const reference::child& c) {
     return {.id = c.id, .restart = c.restart, .shutdown = c.shutdown, .significant = c.significant};
   }
   static supervisor_spec spec_of(const reference::rules& r) {
@@ -168,7 +168,7 @@ inline std::string text(const result<address>& r) {
 inline std::string text(const result<child_counts>& r) {
   return r ? reference::counts(r->specs, r->active, r->supervisors, r->workers) : text(r.error());
 }
-inline std::string text(const result<child_spec>& r) {
+inline std::string text(const result<child_options>& r) {
   if (!r) return text(r.error());
   return reference::spec_text(r->id, r->restart, r->significant, r->shutdown,
                               r->kind == child_kind::supervisor);

@@ -35,7 +35,7 @@ struct page : actor<visit> {
 
 /// The supervised actor `/app/p`.
 struct subtree_owner {
-  explicit subtree_owner(hooks own = {}, child_spec spec = {}) {
+  explicit subtree_owner(hooks own = {}, child_options spec = {}) {
     own.journal = &journal;
     spec.id = "p";
     tree.emplace(run.system(), "app",
@@ -344,7 +344,7 @@ TEST_CASE("a reentrant actor, an owned child and a subtree's actor can own subtr
 TEST_CASE("a subtree's actor that waits for its restart is missing until the subtree ends") {
   subtree_owner f;
   const auto a = f.spawn_with([](children& t) {
-    return t.add<puppet>(child_spec{.id = "a", .backoff = {1min, 1min, 10}});
+    return t.add<puppet>(child_options{.id = "a", .backoff = {1min, 1min, 10}});
   });
   f.crash(a), f.crash(a);
   CHECK(f.tree->missing().at(0).path == "/app/p/t/a");
@@ -378,7 +378,8 @@ TEST_CASE("subtrees add no failure groups, and their guards share metric series"
     ref<act> guarded;
     f.run.in(f.parent, [&](puppet& me) {
       const auto build = [](children& t) -> ref<act> {
-        return t.guard(guard_spec{.id = "g", .in_hand = 1}, ref<act, play>{t.add<puppet>("a")});
+        return t.guard(guard_options{.id = "g", .max_in_flight = 1},
+                       ref<act, play>{t.add<puppet>("a")});
       };
       guarded = spawn_subtree(me, id, build).value();
     });

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <doctest/doctest.h>
 
@@ -15,28 +15,28 @@ std::string said(const result<void>& r) { return r ? std::string{} : r.error().m
 }  // namespace
 
 TEST_CASE("specs need no more than an id, and durations convert to a shutdown policy") {
-  CHECK(validate(child_spec{.id = "checkout", .shutdown = 0s, .capacity = 10'000}));
-  CHECK(validate(child_spec{.id = "sub", .shutdown = infinity}));
+  CHECK(validate(child_options{.id = "checkout", .shutdown = 0s, .capacity = 10'000}));
+  CHECK(validate(child_options{.id = "sub", .shutdown = infinity}));
   CHECK(validate(supervisor_spec{}));
 }
 
 TEST_CASE("a child's spec that cannot be meant is refused with what to change") {
-  CHECK(said(validate(child_spec{})) ==
+  CHECK(said(validate(child_options{})) ==
         "invalid: a child has no id: give it one, as in {.id = \"checkout\"}");
-  CHECK(said(validate(child_spec{.shutdown = -1ms, .start_deadline = 0ms, .capacity = 0})) ==
-        said(validate(child_spec{})));  // the first mistake is the one that is told
-  CHECK(said(validate(child_spec{.id = std::string(65, 'x')})) ==
+  CHECK(said(validate(child_options{.shutdown = -1ms, .start_deadline = 0ms, .capacity = 0})) ==
+        said(validate(child_options{})));  // the first mistake is the one that is told
+  CHECK(said(validate(child_options{.id = std::string(65, 'x')})) ==
         "invalid: the child id that begins with \"xxxxxxxxxxxxxxxx\" has 65 bytes: use at most "
         "64");
-  CHECK(said(validate(child_spec{.id = "a\nb"})) ==
+  CHECK(said(validate(child_options{.id = "a\nb"})) ==
         "invalid: a child id has a control character at byte 2: use printable text");
-  CHECK(said(validate(child_spec{.id = "a/b"})) ==
+  CHECK(said(validate(child_options{.id = "a/b"})) ==
         "invalid: child \"a/b\": an id may not contain '/', which separates the ids in a path");
-  CHECK(said(validate(child_spec{.id = "a", .capacity = 60'001})) ==
+  CHECK(said(validate(child_options{.id = "a", .capacity = 60'001})) ==
         "invalid: child \"a\": the capacity is 60001: choose 1 to 60000");
-  CHECK(said(validate(child_spec{.id = "a", .start_deadline = 0ms})) ==
+  CHECK(said(validate(child_options{.id = "a", .start_deadline = 0ms})) ==
         "invalid: child \"a\": the start deadline is 0 ms: choose 1 ms to 86400000 ms (24 h)");
-  CHECK(said(validate(child_spec{.id = "a", .shutdown = -1ms})) ==
+  CHECK(said(validate(child_options{.id = "a", .shutdown = -1ms})) ==
         "invalid: child \"a\": the shutdown deadline is -1 ms: choose 0 ms to 86400000 ms (24 h), "
         "coppice::infinity or coppice::brutal_kill");
 }
@@ -56,10 +56,10 @@ TEST_CASE("a supervisor's spec that cannot be meant is refused with what to chan
 
 TEST_CASE("what a significant child's supervisor does not allow is refused with what to change") {
   const supervisor_spec never{}, any{.auto_shutdown = auto_shutdown::any_significant};
-  const child_spec plain{.id = "a"};
-  const child_spec permanent_one{.id = "a", .significant = true};
-  const child_spec transient_one{.id = "a", .restart = transient, .significant = true};
-  const child_spec temporary_one{.id = "a", .restart = temporary, .significant = true};
+  const child_options plain{.id = "a"};
+  const child_options permanent_one{.id = "a", .significant = true};
+  const child_options transient_one{.id = "a", .restart = transient, .significant = true};
+  const child_options temporary_one{.id = "a", .restart = temporary, .significant = true};
   CHECK(validate(plain, never));
   CHECK(validate(plain, any));
   CHECK(validate(transient_one, any));
@@ -68,19 +68,19 @@ TEST_CASE("what a significant child's supervisor does not allow is refused with 
         "invalid: child \"a\": a permanent child cannot be significant, because it is always "
         "restarted: "
         "make it transient or temporary");
-  for (const child_spec& spec : {permanent_one, transient_one, temporary_one})
+  for (const child_options& spec : {permanent_one, transient_one, temporary_one})
     CHECK(said(validate(spec, never)) ==
           "invalid: child \"a\": it is significant, but its supervisor's auto_shutdown is never: "
           "set that to any_significant or all_significant");
 }
 
 TEST_CASE("a dynamic supervisor's spec that cannot be meant is refused with what to change") {
-  const auto staff = [](child_spec like, supervisor_spec rules = {}, std::uint32_t most = 10) {
-    return said(validate(dynamic_spec{{.id = "staff"}, std::move(like), rules, most}));
+  const auto staff = [](child_options like, supervisor_spec rules = {}, std::uint32_t most = 10) {
+    return said(validate(dynamic_options{{.id = "staff"}, std::move(like), rules, most}));
   };
   CHECK(staff({}) == "");
   CHECK(staff({}, otp) == "");
-  CHECK(said(validate(dynamic_spec{})) ==
+  CHECK(said(validate(dynamic_options{})) ==
         "invalid: a child has no id: give it one, as in {.id = \"checkout\"}");
   CHECK(staff({.capacity = 0}) ==
         "invalid: child \"of staff\": the capacity is 0: choose 1 to 60000");
@@ -91,14 +91,13 @@ TEST_CASE("a dynamic supervisor's spec that cannot be meant is refused with what
         "come and go");
   CHECK(staff({.restart = transient, .significant = true}).find("cannot be significant") !=
         std::string::npos);
-  CHECK(staff({}, {}, 0) ==
-        "invalid: child \"staff\": `max_children` (`most`) is 0: choose 1 to 10000000");
+  CHECK(staff({}, {}, 0) == "invalid: child \"staff\": `max_children` is 0: choose 1 to 10000000");
   CHECK(staff({}, {}, 10'000'001) ==
-        "invalid: child \"staff\": `max_children` (`most`) is 10000001: choose 1 to 10000000");
+        "invalid: child \"staff\": `max_children` is 10000001: choose 1 to 10000000");
 }
 
 TEST_CASE("what is left to default is OTP's, where otp is asked for") {
-  const child_spec child{.id = "a"};
+  const child_options child{.id = "a"};
   CHECK(child.restart == permanent);
   CHECK(child.shutdown == 5s);
   CHECK_FALSE(child.significant);

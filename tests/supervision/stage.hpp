@@ -262,7 +262,7 @@ inline std::string in_words(const coppice::child_counts& c) {
   return std::to_string(c.specs) + " specs, " + std::to_string(c.active) + " active, " +
          std::to_string(c.supervisors) + " supervisors, " + std::to_string(c.workers) + " workers";
 }
-inline std::string in_words(const coppice::child_spec& s) { return "spec of " + s.id; }
+inline std::string in_words(const coppice::child_options& s) { return "spec of " + s.id; }
 inline std::string in_words(const answer& a) {
   return std::to_string(a.number) + " from #" + std::to_string(a.incarnation);
 }
@@ -372,11 +372,12 @@ inline std::vector<coppice::supervisor_spec> both_rules(
 /// A world whose tree is one supervisor with a worker for each spec.
 struct family : world {
   explicit family(std::uint64_t seed = 1) : world(seed) {}
-  family(std::uint64_t seed, coppice::supervisor_spec rules, std::vector<coppice::child_spec> specs)
+  family(std::uint64_t seed, coppice::supervisor_spec rules,
+         std::vector<coppice::child_options> specs)
       : world(seed) {
     open_with(std::move(rules), std::move(specs));
   }
-  void open_with(coppice::supervisor_spec rules, std::vector<coppice::child_spec> specs) {
+  void open_with(coppice::supervisor_spec rules, std::vector<coppice::child_options> specs) {
     open([this, rules = std::move(rules), specs = std::move(specs)](coppice::children& s) {
       s.spec() = rules;
       self = s.self();
@@ -395,7 +396,7 @@ struct family : world {
     return ask(self, std::move(event));
   }
   /// Asks for a new child.
-  coppice::detail::start_child_call hiring(coppice::child_spec spec) {
+  coppice::detail::start_child_call hiring(coppice::child_options spec) {
     const habit_ptr h = of(spec.id);
     return coppice::start_child<worker>(std::move(spec), h);
   }
@@ -420,7 +421,7 @@ class hired : public worker {
 
 /// A world with a dynamic supervisor, `/shop/staff`.
 struct crew : world {
-  explicit crew(std::uint64_t seed = 1, coppice::dynamic_spec spec = {}) : world(seed) {
+  explicit crew(std::uint64_t seed = 1, coppice::dynamic_options spec = {}) : world(seed) {
     spec.own.id = "staff";
     open([this, spec](coppice::children& s) {
       s.intensity(100, 5s);

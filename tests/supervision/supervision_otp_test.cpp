@@ -425,7 +425,7 @@ TEST_CASE("OTP: a report carries who, which child, why and the child's spec") {
       spec = *r.spec;
     }
     std::string text;
-    child_spec spec;
+    child_options spec;
   } seen;
   testing::executor run;
   address a;

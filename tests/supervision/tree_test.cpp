@@ -273,7 +273,7 @@ TEST_CASE("a supervisor that does not answer is shown without children as no ans
 TEST_CASE("a worker that its spec or its id calls a supervisor is a worker all the same" *
           doctest::test_suite("real_time")) {
   coppice::system home{{.workers = 2}};
-  const child_spec spec{.id = "supervisor", .kind = child_kind::supervisor};
+  const child_options spec{.id = "supervisor", .kind = child_kind::supervisor};
   supervised_tree tree{home, "shop",
                        [&](children& s) { s.add<worker>(spec, std::make_shared<habit>()); }};
   REQUIRE(tree.wait_until_up(hang));

@@ -68,7 +68,7 @@ inline children::builder tree_of(population& all, const parent_builder& build) {
     build(top, all);
   };
 }
-inline child_spec with_short_backoff() { return {.backoff = {1ms, 2ms, 10}}; }
+inline child_options with_short_backoff() { return {.backoff = {1ms, 2ms, 10}}; }
 
 inline void stir_in_virtual_time(std::size_t kinds, const parent_builder& build) {
   const seeds played{10, 300};

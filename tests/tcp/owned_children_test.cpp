@@ -47,8 +47,9 @@ class client : public actor<tcp::frame, hang_up> {
 
 parent_builder parents_at(const std::string& address) {
   return [address](children& top, population& all) {
-    all.set(single, top.single<member<>>(group_spec{.id = "single", .child = with_short_backoff()},
-                                         &all.counted[single]));
+    all.set(single,
+            top.singleton<member<>>(group_options{.id = "single", .child = with_short_backoff()},
+                                    &all.counted[single]));
     top.add<tcp::listener>("listener", tcp::listener_options{.address = address, .delimiter = "\n"},
                            top.dynamic<connection, tcp::accepted>("connections", &all));
     top.add<client>("client", address);

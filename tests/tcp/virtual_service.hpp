@@ -18,7 +18,7 @@ namespace tcp_tests {
 template <class Connection>
 struct service_of {
   explicit service_of(tcp::listener_options given = {.length_bytes = 4},
-                      coppice::dynamic_spec spec = {})
+                      coppice::dynamic_options spec = {})
       : options(std::move(given)) {
     spec.own.id = "connections";
     tree.emplace(run.system(), "top", [this, spec](coppice::children& top) {

@@ -96,7 +96,7 @@ struct plant {
       lone = top.add<sensor>({.id = "sensor", .backoff = {1ms, 1ms, 1'000}});
       scripted = top.add<puppet>({.id = "puppet", .backoff = {1ms, 1ms, 1'000}});
       meters = top.keyed<meter>({.id = "meters"});
-      pool = top.replicas<sensor>({.id = "pool", .copies = 1});
+      pool = top.replicas<sensor>({.id = "pool", .replicas = 1});
       remote = top.isolated<sensor>({.id = "isolated", .replicas = 1}, {});
     });
     run.advance(1s);

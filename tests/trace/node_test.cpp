@@ -6,8 +6,8 @@
 #include "spans.hpp"
 
 #include <coppice/actors/log.hpp>
-#include <coppice/runtime/http/door.hpp>
 #include <coppice/runtime/http/fetch.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/node/node.hpp>
 
 #include <boost/json.hpp>
@@ -83,13 +83,13 @@ struct traced_service {
     options.data = folder.path / "shop.db";
     options.log.file = folder.path / "log";
     options.log.json = json_log;
-    ref<http::look_at_door> door;
+    ref<http::get_listener_state> door;
     service.emplace(options, [this, &door](children& top) {
       const auto to = top.add<relay>("relay", top.add<http::client>("web"), others.url("/next"));
-      door = top.add<http::door>("door", http::door_options{.address = "127.0.0.1:0"}, to);
+      door = top.add<http::listener>("door", http::listener_options{.address = "127.0.0.1:0"}, to);
     });
     service->start().value();
-    address = service->outside().ask(door, http::look_at_door{}, 10s).value().address;
+    address = service->outside().ask(door, http::get_listener_state{}, 10s).value().address;
   }
   /// The response's body.
   std::string get(const std::string& path, const std::string& traceparent) const {

@@ -99,7 +99,7 @@ struct office {
     tree.emplace(run.system(), "o", [this](children& top) {
       single = top.add<worker>({.id = "worker", .capacity = 4}, &kept);
       entrance = top.add<front>("front", single);
-      pool = top.replicas<worker>({.id = "pool", .copies = 2}, &kept);
+      pool = top.replicas<worker>({.id = "pool", .replicas = 2}, &kept);
       guarded = top.guard({.id = "guard"}, ref<work, poke>{single});
     });
     run.run_until_idle();

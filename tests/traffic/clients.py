@@ -38,7 +38,7 @@ class Service(Fixture):
         self.node.command = [
             *(["prlimit", f"--nofile={files}"] if files else []), program.resolve(), *arguments,
             "--config", "cluster.toml", "--node", "only",
-            "--door", f"127.0.0.1:{self.web}", "--lines", f"127.0.0.1:{self.lines}"]
+            "--listen", f"127.0.0.1:{self.web}", "--lines", f"127.0.0.1:{self.lines}"]
 
     def __enter__(self) -> Self:
         self.node.start()

@@ -2,7 +2,6 @@
 # The frozen stores of all releases. run.sh has the tests that need a build of the previous release.
 add_executable(upgrade_service EXCLUDE_FROM_ALL service.cpp)
 target_link_libraries(upgrade_service PRIVATE coppice_runtime)
-target_compile_definitions(upgrade_service PRIVATE RELEASE=8)
 add_dependencies(upgrade_service coppice_command)
 coppice_instrument(upgrade_service)
 

@@ -2,24 +2,8 @@
 // What the parts of service.cpp share.
 #pragma once
 
-#if RELEASE >= 4
 #include <coppice/coppice.hpp>
-#include <coppice/runtime/durable/index.hpp>
-#endif
-#if RELEASE >= 5
-#include <coppice/runtime/queue/activity.hpp>
-#endif
-#if RELEASE >= 3
-#include <coppice/actors/failure_kind.hpp>
-#include <coppice/runtime/http/routes.hpp>
-#include <coppice/runtime/queue/reminder.hpp>
-#include <coppice/runtime/queue/topic.hpp>
-#endif
-#include <coppice/runtime/groups/durable.hpp>
-#include <coppice/runtime/groups/queue.hpp>
-#include <coppice/runtime/groups/single.hpp>
-#include <coppice/runtime/http/door.hpp>
-#include <coppice/runtime/node/node.hpp>
+#include <coppice/runtime/queue/activity.hpp>  // for 0.8
 
 #include <chrono>
 #include <filesystem>

@@ -3,6 +3,7 @@
 
 stores/RELEASE.db.xz is the file that three nodes of service.cpp have left after a graceful stop, and
 stores/RELEASE.json is the model of its contents. With --freeze, the given programs write both.
+Earlier releases have used only those parts of the service that they supported.
 """
 import argparse
 import lzma
@@ -21,7 +22,7 @@ def freeze(coppice: Path, service: Path, release: str) -> None:
     with Cluster("") as cluster:
         cluster.start(coppice, service)
         eventually(lambda: check_owners(cluster))
-        work = WaitingWork.begin(cluster, count=int(release.partition(".")[2]) - 1)
+        work = WaitingWork.begin(cluster)
         cluster.stop()
         (STORES / f"{release}.db.xz").write_bytes(lzma.compress(cluster.store_file.read_bytes()))
         (STORES / f"{release}.json").write_text(work.to_json() + "\n")

@@ -67,12 +67,8 @@ class book : public coppice::durable<history, Message, list_history, erase_histo
  public:
   coppice::result<coppice::done> on(const Message& message) {
     if (message.mode != "apply" && is_outage()) {
-      if (message.mode == "defer") return coppice::not_now("deferred by the test");
-#if RELEASE >= 3
+      if (message.mode == "defer") return coppice::retry_later("deferred by the test");
       return coppice::fail(coppice::failure_kind::conflict, "rejected by the test");
-#else
-      return coppice::fail("rejected by the test");
-#endif
     }
     this->change().ids.push_back(message.id);
 #ifdef APPENDED_FIELD
@@ -152,11 +148,14 @@ class gateway : public coppice::actor<http::request> {
 
 /// Returns the gateway.
 inline coppice::ref<http::request> add(coppice::children& top, coppice::ref<http::request> api) {
-  const coppice::backoff retry{50ms, 500ms, 5};
-  targets to{top.keyed<book<entry>>("accounts"), top.single<book<note>>("journal")};
-  to.entries = top.queue<entry>({.id = "entries", .retry = retry, .life = ten_years}, to.accounts);
-  to.notes = top.queue<note>({.id = "notes", .retry = retry, .life = ten_years}, to.journal);
-  to.backlog = top.queue<note>({.id = "backlog", .retry = retry, .life = ten_years}, to.journal);
+  const coppice::retry_options retry{50ms, 500ms, 5};
+  targets to{top.keyed<book<entry>>("accounts"), top.singleton<book<note>>("journal")};
+  to.entries =
+      top.queue<entry>({.id = "entries", .retry = retry, .time_to_live = ten_years}, to.accounts);
+  to.notes =
+      top.queue<note>({.id = "notes", .retry = retry, .time_to_live = ten_years}, to.journal);
+  to.backlog =
+      top.queue<note>({.id = "backlog", .retry = retry, .time_to_live = ten_years}, to.journal);
   to.api = std::move(api);
   return top.add<gateway>("gateway", to);
 }

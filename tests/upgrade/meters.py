@@ -63,5 +63,4 @@ def state_of(cluster: Cluster, path: str, key: str) -> str:
 def check_rows(cluster: Cluster, name: str, key: str, expected: list[int]) -> None:
     rows = state_of(cluster, f"meters/{name}", key)
     values = [json.loads(row)["value"] for row in rows.splitlines()]
-    values = [x["value"] if isinstance(x, dict) else x for x in values]  # 0.4 wraps them
     require(values == expected, f"the {name} of {key} are not {expected}: {rows}")

@@ -60,7 +60,7 @@ class account : public coppice::durable<account_state, get_account, pay, arrival
     return {++change().payments, -1};
   }
   coppice::result<coppice::done> on(const arrival& a) {
-    if (is_outage()) return coppice::not_now("deferred by the test");
+    if (is_outage()) return coppice::retry_later("deferred by the test");
     ++change().arrived[a.what];
     return coppice::done{};
   }
@@ -78,21 +78,21 @@ struct get_token {
   static constexpr bool idempotent = true;
   using reply = token;
 };
-class job : public coppice::single_actor<get_token> {
+class job : public coppice::singleton_actor<get_token> {
  public:
-  token on(const get_token&) { return {term()}; }
+  token on(const get_token&) { return {fencing_token(*this)}; }
 };
 
 inline void add(coppice::children& top, http::routes& api) {
-  const coppice::backoff retry{200ms, 2s, 5};
+  const coppice::retry_options retry{200ms, 2s, 5};
   const auto topic = top.topic<arrival>("payments");
   const auto wallets =
       top.keyed<account>({.id = "wallets", .inbox = {.retry = retry}, .idempotency_ttl = ten_years},
                          coppice::ref<arrival>{topic});
-  top.subscribe({.id = "credits", .retry = retry, .life = ten_years}, topic, wallets);
+  top.subscribe({.id = "credits", .retry = retry, .time_to_live = ten_years}, topic, wallets);
   api.post<pay>("/api/wallets/{id}/payments", wallets);
   api.get<get_account>("/api/wallets/{id}", wallets);
-  api.get<get_token>("/api/token", top.single<job>("job"));
+  api.get<get_token>("/api/token", top.singleton<job>("job"));
 }
 
 }  // namespace upgrade::payments

@@ -45,7 +45,7 @@ compile() {  # compile NAME INSTALLATION FLAG...
   read -ra flags < <(pkg-config --cflags "$package")
   read -ra libraries < <(pkg-config --libs "$package")
   "$(command -v ccache || echo env)" "${CXX:-g++}" -std=c++20 -Wall -Wextra -Werror \
-    -DRELEASE=8 "${flags[@]}" "${@:3}" -c "$root/tests/upgrade/service.cpp" -o "$program.o" &&
+    "${flags[@]}" "${@:3}" -c "$root/tests/upgrade/service.cpp" -o "$program.o" &&
     "${CXX:-g++}" "$program.o" "${libraries[@]}" -o "$program"
 }
 

@@ -21,9 +21,9 @@ class WaitingWork:
         self.parts = parts
 
     @classmethod
-    def begin(cls, cluster: Cluster, count: int = len(PARTS)) -> Self:
-        """Uses the first `count` parts. The outage that holds up their work continues."""
-        work = cls([part() for part in list(PARTS.values())[:count]])
+    def begin(cls, cluster: Cluster) -> Self:
+        """The outage that holds up the work continues."""
+        work = cls([part() for part in PARTS.values()])
         (cluster.folder / "outage").touch()
         for part in work.parts:
             part.begin(cluster)

@@ -41,7 +41,7 @@ class cashier : public coppice::actor<charge, check_outage> {
     receipt paid{"receipt-" + std::to_string(job.number)};
     if (job.account.starts_with("declined") || is_held("failing"))
       slot.answer(coppice::fail(coppice::failure_kind::conflict, "declined by the test"));
-    else if (is_held("deferred")) slot.answer(coppice::not_now("deferred by the test"));
+    else if (is_held("deferred")) slot.answer(coppice::retry_later("deferred by the test"));
     else if (is_held("slow")) in_flight_.emplace_back(std::move(slot), std::move(paid));
     else slot.answer(std::move(paid));
   }
@@ -99,12 +99,12 @@ class account : public coppice::durable<account_state, get_account, pay, credit,
     return {};
   }
   coppice::result<coppice::done> on(const credit& c) {
-    if (defers_inbox(c.id)) return coppice::not_now("deferred by the test");
+    if (defers_inbox(c.id)) return coppice::retry_later("deferred by the test");
     change().credits[c.sender].push_back(c.number);
     return coppice::done{};
   }
   coppice::result<coppice::done> on(const charge_result& r) {
-    if (defers_inbox(r.request.account)) return coppice::not_now("deferred by the test");
+    if (defers_inbox(r.request.account)) return coppice::retry_later("deferred by the test");
     change().outcomes.push_back({r.request.number, r.request.request,
                                  r.outcome ? r.outcome->text : r.outcome.error().message()});
     return coppice::done{};
@@ -117,7 +117,7 @@ class account : public coppice::durable<account_state, get_account, pay, credit,
 };
 
 inline void add(coppice::children& top, http::routes& api) {
-  const coppice::backoff patiently{500ms, 3s, 10'000}, twice{10ms, 10ms, 2};
+  const coppice::retry_options patiently{500ms, 3s, 10'000}, twice{10ms, 10ms, 2};
   const auto worker = top.add<cashier>("cashier");
   top.activity<charge>(
       {.id = "charges", .retry = patiently, .attempt_timeout = 10min, .time_to_live = ten_years},

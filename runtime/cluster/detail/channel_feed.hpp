@@ -5,7 +5,7 @@
 #include <coppice/runtime/base/detail/event_feed.hpp>
 #include <coppice/runtime/cluster/detail/channel_event.hpp>
 #include <coppice/runtime/cluster/detail/given_key.hpp>
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <concepts>
 #include <cstddef>
@@ -24,7 +24,7 @@ namespace coppice::detail {
 class channel_member;
 struct channel_context;
 
-child_spec channel_spec(std::string_view id);
+child_options channel_spec(std::string_view id);
 // These throw `bad_result`.
 void declare_channel(cell& feed, const channel_event_type& type);
 void join_channel(cell& member, const cell* feed, const std::string& key);

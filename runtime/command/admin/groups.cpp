@@ -131,7 +131,7 @@ result<node_groups> read_groups(std::string_view text) {
 
 std::string groups_table(const std::vector<node_groups>& nodes) {
   std::vector<std::vector<std::string>> cells{
-      {"GROUP", "NODE", "COPIES", "IN HAND", "ELSEWHERE", "WAITING", "ALSO ON"}};
+      {"GROUP", "NODE", "REPLICAS", "IN FLIGHT", "ELSEWHERE", "WAITING", "ALSO ON"}};
   const std::set<std::string> ranked = ranked_groups(nodes);
   if (!ranked.empty()) cells.front().emplace_back("RANK");
   std::string below;

@@ -219,7 +219,7 @@ result<std::string> letters_text(std::string_view text, bool whole) {
     if (all.empty()) return std::string{"no dead letters\n"};
     std::string out;
     std::vector<std::vector<std::string>> cells{
-        {"NUMBER", "TRIES", "SINCE", "MAYBE", "LAST CAUSE"}};
+        {"NUMBER", "ATTEMPTS", "SINCE", "MAYBE", "LAST CAUSE"}};
     const auto is_overtaken = [](const json::value& l) {
       return l.as_object().contains("overtaken");
     };

@@ -24,20 +24,13 @@ class durable;
 namespace detail {
 
 /// A request allows a stale read, of the committed state, by declaring
-/// `static constexpr bool allow_stale_read = true;`, or `may_be_old` as in earlier releases. Events
-/// of those releases may have any other member named `allow_stale_read`.
+/// `static constexpr bool allow_stale_read = true;`.
 template <class E>
 consteval bool allows_stale_read() {
-  if constexpr (requires {
-                  { &E::allow_stale_read } -> std::same_as<const bool*>;
-                  requires std::bool_constant<E::allow_stale_read>::value;
-                })
-    return true;
-  else if constexpr (requires {
-                       { *&E::may_be_old } -> std::convertible_to<bool>;
-                     })
-    return E::may_be_old;
-  else return false;
+  return requires {
+    { &E::allow_stale_read } -> std::same_as<const bool*>;
+    requires std::bool_constant<E::allow_stale_read>::value;
+  };
 }
 
 /// An event that an inbox can hold: it has a name, and its reply is `done` if it has one.
@@ -66,7 +59,7 @@ struct stored_form {
 struct durable_turns {
   /// Registers a group of `T`. Throws unless there is a store.
   template <class T>
-  static void check(const cell& parent, const group_spec& spec) {
+  static void check(const cell& parent, const group_options& spec) {
     stored_types stored;
     if constexpr (!is_queue_partition<T>) {
       if constexpr (!is_topic_partition<T>)
@@ -78,7 +71,7 @@ struct durable_turns {
   }
   /// Makes the group a receiver of outbox messages, and registers the keys of its events.
   template <class T>
-  static void declare(cell& group, const group_spec& spec, bool is_singleton) {
+  static void declare(cell& group, const group_options& spec, bool is_singleton) {
     declare(group, spec, is_singleton, is_topic_partition<T>);
     if constexpr (!is_topic_partition<T>)
       if (!is_singleton) T::template events<declared_keys>::add_to(group, spec.id);
@@ -138,7 +131,7 @@ struct durable_turns {
       return k.refuse_unreadable(x);
     if constexpr (allows_stale_read<E>()) {
       static_assert(request_event<E> && !is_task<returned>,
-                    "coppice: an event with `allow_stale_read` (`may_be_old`) must be a request, "
+                    "coppice: an event with `allow_stale_read` must be a request, "
                     "and its handler must not be a coroutine");
       object.with_confirmed([&] {
         auto outcome = object.on(event);
@@ -185,8 +178,8 @@ struct durable_turns {
     std::vector<schema_use> events, replies;
     std::vector<collection_spec> collections;
   };
-  static void check(const cell& parent, const group_spec& spec, const stored_types& stored);
-  static void declare(cell& group, const group_spec& spec, bool is_singleton, bool is_topic);
+  static void check(const cell& parent, const group_options& spec, const stored_types& stored);
+  static void declare(cell& group, const group_options& spec, bool is_singleton, bool is_topic);
   template <class State, class... Es>
   static state_type type_of_state(const durable<State, Es...>*) {
     return state_type_of<State>();

@@ -223,7 +223,7 @@ class persister {
   void will_store_message(std::string_view id, stored_schema of);
   /// Makes `save` throw for the rest of this turn.
   void forbid_save() noexcept { turn_.may_save = false; }
-  /// See `durable::save_so_far`.
+  /// See `commit`.
   task<> save();
   /// Waits until everything is committed, before the actor stops.
   task<> flush();
@@ -248,7 +248,7 @@ class persister {
     bool changed = false;  ///< since the turn began or was last saved
     bool lent = false;  ///< the handler has called `change`
     bool adds_rows = false;  ///< since the turn began or was last saved
-    bool saved = false;  ///< the handler has called `save_so_far`
+    bool saved = false;  ///< the handler has called `commit`
     bool may_save = true;
   };
   /// The turns whose changes one commit writes.

@@ -3,7 +3,7 @@
 
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <atomic>
 #include <chrono>
@@ -56,7 +56,7 @@ struct receiver {
   std::shared_ptr<receiver_backlog> backlog{};
   cell_ptr address{};  ///< the one that senders hold
   store::address at{};  ///< for the relay, which a silent shard must not stop
-  queue_spec queue{};  ///< the queue that adopts its rows: its inbox, or the receiver itself
+  queue_options queue{};  ///< the queue that adopts its rows: its inbox, or the receiver itself
   /// Adds the inbox of a queue on a broker. Null for other receivers.
   std::function<void(children&)> build_broker_inbox{};
   std::chrono::milliseconds idempotency_ttl{0};

@@ -231,8 +231,8 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
       if (why.empty()) continue;
       valid_fills_.clear();
       if (part.reason.empty() && !part.is_checking) check_after(part, milliseconds{0});
-      throw bad_result{not_now("the index '" + index_.id + "' is incomplete" + location(part) +
-                               ": " + why + in_parentheses(stored.status.progress()))};
+      throw bad_result{retry_later("the index '" + index_.id + "' is incomplete" + location(part) +
+                                   ": " + why + in_parentheses(stored.status.progress()))};
     }
   }
 

@@ -66,7 +66,7 @@ task<result<page_summary>> journal_source::read(cell& here, std::string key, ent
   const auto& shards = durable_registry::of(here.home()).sharded;
   const std::size_t shard = shards ? shards->index_of(actor_record_key(declared_->group, key)) : 0;
   // Readers and routers limit their concurrent reads, so waiting would block other shards' keys.
-  if (shards && shards->is_silent(shard)) co_return not_now(silent_shards_text(1U << shard));
+  if (shards && shards->is_silent(shard)) co_return retry_later(silent_shards_text(1U << shard));
   try {
     const store_session session =
         store_session::on_shard(here, shard, store_session::request_timeout);

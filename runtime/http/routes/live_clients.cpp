@@ -5,7 +5,7 @@
 #include <coppice/runtime/cluster/channel_registry_private.hpp>
 #include <coppice/runtime/durable/rows/journal_feed_private.hpp>
 #include <coppice/runtime/http/client_link_private.hpp>
-#include <coppice/runtime/http/door_metrics_private.hpp>
+#include <coppice/runtime/http/listener_metrics_private.hpp>
 #include <coppice/runtime/http/message_private.hpp>
 #include <coppice/runtime/http/routes/route_call_private.hpp>
 #include <coppice/runtime/queue/detail/topic_builder.hpp>

@@ -91,7 +91,7 @@ std::string trace_field() {
 std::string offender(const supervisor_report& r) {
   std::string text = "path=" + r.child() + " incarnation=" + std::to_string(r.incarnation);
   text.append(detail::label_field(r.child_label())).append(" type=").append(r.child_type());
-  if (const child_spec* spec = r.spec) {
+  if (const child_options* spec = r.spec) {
     text.append(" kind=").append(name(spec->kind)).append(" restart=").append(name(spec->restart));
     if (spec->significant) text += " significant";
     text += " shutdown=" + to_string(spec->shutdown);

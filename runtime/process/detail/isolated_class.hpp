@@ -13,7 +13,7 @@
 
 namespace coppice {
 template <class... Es>
-class single_actor;
+class singleton_actor;
 }
 
 namespace coppice::detail {
@@ -113,7 +113,7 @@ struct isolated_group {
   cell* add_to(children& to, const actor_type& group_type) &&;
 
   const isolated_class& of;
-  group_spec spec;
+  group_options spec;
   isolation_options limits;
   std::function<void(writer&)> write_arguments;
 };
@@ -125,7 +125,7 @@ using isolated_argument =
 template <class... Es>
 using has_notices = std::bool_constant<(runtime_only<bare_t<Es>> || ...)>;
 template <class... Es>
-void as_singleton(const single_actor<Es...>&);
+void as_singleton(const singleton_actor<Es...>&);
 
 template <class T>
 struct isolated_builder {
@@ -133,7 +133,7 @@ struct isolated_builder {
       requires { typename T::durable_turns; } || requires(const T& x) { detail::as_singleton(x); };
 
   template <class... As>
-  static typename T::address add(children& to, group_spec spec, const isolation_options& limits,
+  static typename T::address add(children& to, group_options spec, const isolation_options& limits,
                                  As&&... arguments) {
     constexpr bool are_encodable = (encodable<isolated_argument<As>> && ...);
     static_assert(!needs_store,

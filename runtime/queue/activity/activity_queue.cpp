@@ -32,7 +32,7 @@ class activity_policy final : public queue_policy {
                  here.home().metrics.own(metric_kind::counter, "coppice_activities_failed_total",
                                          "Activities whose callers got a failure as the result.",
                                          {{"queue", queue.spec.id}}),
-                 queue.spec.retry.first.count()) {}
+                 queue.spec.retry.initial_delay.count()) {}
 
   /// A finished activity must not start again, so each delivery waits for the version check.
   std::size_t early_window() const override { return 0; }
@@ -67,10 +67,10 @@ void warn_of_repeats(cell& parent, const std::string& id) {
 
 }  // namespace
 
-cell_ptr add_activity(children& to, const queue_spec& spec, const ref<>& worker,
+cell_ptr add_activity(children& to, const queue_options& spec, const ref<>& worker,
                       const activity_type& type) {
   cell& parent = *detail_ref::get(to.self());
-  const group_spec group = partition_group(parent, spec, static_cast<bool>(worker));
+  const group_options group = partition_group(parent, spec, static_cast<bool>(worker));
   refuse_broker(parent, spec.id);
   if (worker && detail_ref::get(worker)->type().durable && !type.has_idempotency_key)
     warn_of_repeats(parent, spec.id);

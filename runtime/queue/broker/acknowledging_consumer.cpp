@@ -62,7 +62,7 @@ class acknowledging_consumer final : public broker_consumer {
 /// 0: no subscription. Changing the count closes the connection, so an open one is kept while
 /// messages are in flight.
 std::uint32_t acknowledging_consumer::prefetch() {
-  if (delivers() && intake_.may_subscribe()) prefetch_ = queue_.spec.in_hand;
+  if (delivers() && intake_.may_subscribe()) prefetch_ = queue_.spec.max_in_flight;
   else if (in_flight_ == 0 || !connection_.is_open()) prefetch_ = 0;
   return prefetch_;
 }
@@ -108,7 +108,7 @@ void acknowledging_consumer::deliver(broker_intake::message&& m) {
     return move_to_store(std::move(m));
   }
   ++in_flight_;
-  bridge_.deliver(event, {}, {}, std::min(queue_.spec.each, max_attempt_timeout).count(),
+  bridge_.deliver(event, {}, {}, std::min(queue_.spec.attempt_timeout, max_attempt_timeout).count(),
                   [this, m = std::move(m)](const result<void>& handled) mutable {
                     --in_flight_;
                     if (handled) {

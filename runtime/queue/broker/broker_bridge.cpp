@@ -140,7 +140,7 @@ void broker_bridge::enqueue(std::string body, std::optional<std::string> key,
           : check_storable(queue_.event, queue_.event_schema, fields_in(body), encoding_failure);
   if (!fits) return refuse(slot, fits.error());
   const std::size_t bytes = ordered_ ? ordered_->bytes() : unordered_ ? unordered_->bytes() : 0;
-  if (unconfirmed() >= queue_.spec.most || bytes > max_unpublished_bytes)
+  if (unconfirmed() >= queue_.spec.capacity || bytes > max_unpublished_bytes)
     return refuse(slot,
                   error_access::refusal(error{errc::overloaded, "the broker is slow, and " +
                                                                     std::to_string(unconfirmed()) +

@@ -153,7 +153,7 @@ void partitioned_consumer::poll() {
   constexpr int most_batches = 8;
   const trace_scope serves_all_messages{nullptr};
   const auto is_starving = [this] {
-    return delivers() && deliveries_.size() < queue_.spec.in_hand;
+    return delivers() && deliveries_.size() < queue_.spec.max_in_flight;
   };
   if (now() >= next_maintenance_) maintain();
   dispatch();
@@ -235,7 +235,7 @@ void partitioned_consumer::mark_runnable(const stream_ptr& s) {
 // ---- delivering ---------------------------------------------------------------------------------
 
 void partitioned_consumer::dispatch() {
-  while (!runnable_.empty() && deliveries_.size() < queue_.spec.in_hand && delivers()) {
+  while (!runnable_.empty() && deliveries_.size() < queue_.spec.max_in_flight && delivers()) {
     const stream_ptr s = std::move(runnable_.front());
     runnable_.pop_front();
     s->is_listed = false;
@@ -257,12 +257,13 @@ void partitioned_consumer::deliver(delivery_iterator d) {
   const trace_scope scope{bridge_.trace_origin(r.with)};
   request* const event = bridge_.codec.decode(message_in(r));
   if (!event) return end(d, &offset_tracker::failed);
-  d->current = bridge_.deliver(
-      event, {.from = {}, .lane = d->of->name, .event = delivery_number(r.offset)},
-      records.progress(), queue_.spec.each.count(), [this, d](const result<void>& outcome) {
-        answered(d, outcome);
-        poll();  // waiting for the other replies would leave the consumer idle
-      });
+  d->current =
+      bridge_.deliver(event, {.from = {}, .lane = d->of->name, .event = delivery_number(r.offset)},
+                      records.progress(), queue_.spec.attempt_timeout.count(),
+                      [this, d](const result<void>& outcome) {
+                        answered(d, outcome);
+                        poll();  // waiting for the other replies would leave the consumer idle
+                      });
 }
 
 void partitioned_consumer::answered(delivery_iterator d, const result<void>& outcome) {
@@ -320,7 +321,7 @@ void partitioned_consumer::sync(const stream_ptr& s) {
           return report_trouble(waits, known.error().message());
         }
         if (offered > 0 && known->accepted == 0)
-          report_trouble(waits, "the queue is full: it has reached its `capacity` (`most`)");
+          report_trouble(waits, "the queue is full: it has reached its `capacity`");
         const auto back_to = s->state.synced(std::move(*known), offered, now());
         if (back_to && s->is_owned) rewind(*s, *back_to);
         check_for_loss(*s);

@@ -86,7 +86,7 @@ const activity_type& activity_type_of() {
 }
 
 /// Returns the group of the partitions. Throws `bad_result` if the spec is invalid.
-cell_ptr add_activity(children& to, const queue_spec& spec, const ref<>& worker,
+cell_ptr add_activity(children& to, const queue_options& spec, const ref<>& worker,
                       const activity_type& type);
 cell_ptr find_activity_partitions(const actor_base& here, std::string_view id,
                                   const event_type& request);

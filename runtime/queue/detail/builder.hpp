@@ -15,27 +15,27 @@
 namespace coppice::detail {
 
 /// The group of a queue's partitions. Throws `bad_result` if the spec is invalid.
-group_spec partition_group(const cell& parent, const queue_spec& spec, bool has_consumer);
+group_options partition_group(const cell& parent, const queue_options& spec, bool has_consumer);
 
 /// The parts of a queue that depend on its event type.
 struct queue_type {
   const event_type& event;
   const schema& fields;
   bool keyed;
-  ref<> (*add_partitions)(children& to, const group_spec& group,
+  ref<> (*add_partitions)(children& to, const group_options& group,
                           const std::shared_ptr<delivery_limiter>& queue);
-  ref<> (*add_bridge)(children& to, const child_spec& spec, const bridge_arguments& arguments);
+  ref<> (*add_bridge)(children& to, const child_options& spec, const bridge_arguments& arguments);
 };
 
 /// Returns the address that producers hold. Throws `bad_result` if the spec is invalid, or if the
 /// events have a key and the queue's broker would reorder them.
-ref<> add_queue(children& to, const queue_spec& spec, const ref<>& consumer,
+ref<> add_queue(children& to, const queue_options& spec, const ref<>& consumer,
                 const queue_type& type);
 
 /// The body of `children::queue`.
 template <class E>
 struct queue_builder {
-  static ref<E> add(children& to, const queue_spec& spec, const ref<E>& consumer) {
+  static ref<E> add(children& to, const queue_options& spec, const ref<E>& consumer) {
     constexpr bool replies_done = requires { requires std::same_as<typename E::reply, done>; };
     constexpr bool has_name = !wire_name<E>().empty();
     static_assert(replies_done,
@@ -55,11 +55,12 @@ struct queue_builder {
   }
 
  private:
-  static ref<> add_partitions(children& to, const group_spec& group,
+  static ref<> add_partitions(children& to, const group_options& group,
                               const std::shared_ptr<delivery_limiter>& queue) {
     return to.keyed<partition_actor<E>>(group, queue);
   }
-  static ref<> add_bridge(children& to, const child_spec& spec, const bridge_arguments& arguments) {
+  static ref<> add_bridge(children& to, const child_options& spec,
+                          const bridge_arguments& arguments) {
     return to.add<broker_actor<E>>(spec, arguments);
   }
 };

@@ -8,7 +8,7 @@
 #include <coppice/runtime/queue/detail/queue_progress.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <array>
 #include <atomic>
@@ -56,11 +56,11 @@ struct outbox_source {
 
 class delivery_limiter {
  public:
-  delivery_limiter(cell& group, const queue_spec& how, cell_ptr to, const event_type& what,
+  delivery_limiter(cell& group, const queue_options& how, cell_ptr to, const event_type& what,
                    const schema& fields, outbox_source rows = {});
   ~delivery_limiter();
 
-  const queue_spec spec;
+  const queue_options spec;
   const std::shared_ptr<queue_progress> progress;
   const attempt_gate::slot gate_slot;
   const std::string path;  ///< of the queue
@@ -136,7 +136,7 @@ class delivery_limiter {
   metric_series& delay_;
   std::mutex mutex_;
   const std::unique_ptr<guard_rules> breaker_;
-  delivery_window window_{spec.in_hand};
+  delivery_window window_{spec.max_in_flight};
   std::uint32_t used_ = 0, stalled_ = 0;
   std::deque<waiter*> waiters_;
   std::vector<waiter*> suspended_waiters_;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/durable/durable.hpp>
+#include <coppice/runtime/durable/commit.hpp>
 #include <coppice/runtime/queue/detail/partition.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
 
@@ -72,7 +72,7 @@ class basic_partition_actor : public durable<partition_state, Es..., queue_call,
       auto short_pause = this->pause(std::chrono::milliseconds{5});
       co_await short_pause;
       record().defer(new deferred_check);  // stops it if another node took over
-      auto saved = this->save_so_far();  // it may be killed before the last delivery ends
+      auto saved = commit(*this);  // it may be killed before the last delivery ends
       co_await saved;
     }
     partition_.mark_clean_shutdown();

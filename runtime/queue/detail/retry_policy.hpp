@@ -3,7 +3,7 @@
 
 #include <coppice/actors/result.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <cstdint>
 #include <string>
@@ -61,7 +61,7 @@ constexpr bool is_polled_refusal(errc code) {
   return code == errc::limit || code == errc::quarantined;
 }
 
-retry_decision decide_retry(const queue_spec& spec, const retry_record& past,
+retry_decision decide_retry(const queue_options& spec, const retry_record& past,
                             const failed_delivery& failure);
 
 /// Appends a cause, or counts it with the last one if that is the same. `cause.at` is the time now.
@@ -69,23 +69,25 @@ void add_cause(retry_record& to, queue_cause cause);
 
 /// Records a failure that is to be retried, sets `due`, and returns the delay in milliseconds.
 /// `enqueued_at` is in milliseconds since 1970.
-std::int64_t schedule_retry(const queue_spec& spec, retry_record& record, retry_decision how,
+std::int64_t schedule_retry(const queue_options& spec, retry_record& record, retry_decision how,
                             queue_cause cause, std::int64_t enqueued_at, std::uint64_t random,
                             reminder_timing reminder = {});
 
 /// Records the failure of an extra retry, which changes neither the attempts nor the due time.
 /// Returns the delay that is left, in milliseconds.
-std::int64_t record_extra_failure(const queue_spec& spec, retry_record& record, queue_cause cause);
+std::int64_t record_extra_failure(const queue_options& spec, retry_record& record,
+                                  queue_cause cause);
 
 /// When the message began to fail, in milliseconds since 1970. 0: it has only waited for a busy
 /// consumer, or for a reminder's time.
 std::int64_t failing_since(const retry_record& record);
 
 /// The delay that is left of a stored retry, even if the wall clock has been set back.
-std::int64_t remaining_delay(const queue_spec& spec, const retry_record& record, std::int64_t now);
+std::int64_t remaining_delay(const queue_options& spec, const retry_record& record,
+                             std::int64_t now);
 
 /// How many milliseconds a delivery may wait for its handler to start. Each delivery joins the end
 /// of the mailbox, so one for a busy consumer may wait as long as its message is old.
-std::int64_t start_wait(const queue_spec& spec, const retry_record& record, std::int64_t age);
+std::int64_t start_wait(const queue_options& spec, const retry_record& record, std::int64_t age);
 
 }  // namespace coppice::detail

@@ -14,7 +14,7 @@
 namespace coppice::detail {
 
 /// Registers the topic with its node.
-std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_spec& spec,
+std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_options& spec,
                                              const event_type& event, const schema& fields);
 /// Null unless `address` is a topic's.
 std::shared_ptr<topic_context> find_topic(core& home, const cell* address);
@@ -22,12 +22,12 @@ std::shared_ptr<topic_context> find_topic(core& home, const cell* address);
 std::shared_ptr<topic_context> topic_at(const cell& parent, const cell* address,
                                         std::string_view subscription);
 /// Adds the actor that stores a subscription.
-void add_subscription(children& to, topic_context& topic, const queue_spec& spec);
+void add_subscription(children& to, topic_context& topic, const queue_options& spec);
 
 /// The bodies of `children::topic` and `children::subscribe`.
 template <class E>
 struct topic_builder {
-  static ref<E> add(children& to, const group_spec& spec) {
+  static ref<E> add(children& to, const group_options& spec) {
     constexpr bool replies_done = requires { requires std::same_as<typename E::reply, done>; };
     constexpr bool has_name = !wire_name<E>().empty();
     static_assert(replies_done,
@@ -49,7 +49,7 @@ struct topic_builder {
     }
   }
 
-  static void subscribe(children& to, const queue_spec& spec, const ref<E>& address,
+  static void subscribe(children& to, const queue_options& spec, const ref<E>& address,
                         const ref<E>& consumer) {
     const auto topic = topic_at(*detail_ref::get(to.self()), detail_ref::get(address), spec.id);
     to.queue<E>(spec, consumer);

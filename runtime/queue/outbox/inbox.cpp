@@ -19,7 +19,7 @@ template <>
 inline constexpr bool is_queue_partition<inbox_partition> = true;
 
 start_child_call start_inbox(const receiver_ptr& of) {
-  const child_spec spec{.id = of->queue.id};
+  const child_options spec{.id = of->queue.id};
   if (of->build_broker_inbox) return start_supervisor(spec, of->build_broker_inbox);
   return start_supervisor(spec, [of](children& below) {
     cell& parent = *detail_ref::get(below.self());

@@ -45,8 +45,9 @@ class inbox_policy : public partition_policy {
     return static_cast<std::uint16_t>(sender_of_message(e.body));
   }
   void limit_receivers(partition_schedule& schedule) const override {
-    schedule.limit_receivers(context_.rules.share_permits ? inbox_.receiver_share()
-                                                          : std::max(inbox_.spec.in_hand / 4, 1u));
+    schedule.limit_receivers(context_.rules.share_permits
+                                 ? inbox_.receiver_share()
+                                 : std::max(inbox_.spec.max_in_flight / 4, 1u));
   }
   bool has_many_receivers() const noexcept override { return true; }
 
@@ -84,7 +85,7 @@ class reminder_policy final : public inbox_policy {
 
   /// A small capacity must not let a few failing reminders keep all others out.
   std::optional<std::uint64_t> own_capacity() const noexcept override {
-    return std::max(inbox_.spec.most, inbox_spec{}.most);
+    return std::max(inbox_.spec.capacity, inbox_options{}.capacity);
   }
   outbox_adoption::source rows_to_adopt() const override {
     return {.prefix = reminder_prefix(inbox_.source.receiver),

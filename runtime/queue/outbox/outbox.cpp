@@ -65,7 +65,7 @@ result<void> check_turn_size(const outbox_buffer& outbox, std::size_t bytes) {
   if (outbox.turn_bytes() + bytes <= max_turn_outbox_bytes) return {};
   return exceeded(lasting_limit::request,
                   "one turn can store at most 8 MiB of messages and reminders: "
-                  "call `commit` (`save_so_far`) in between, or send references to large data");
+                  "call `commit` in between, or send references to large data");
 }
 
 bool is_draining(const persister& actor, const receiver& backlog) {
@@ -78,7 +78,7 @@ bool is_draining(const persister& actor, const receiver& backlog) {
 /// A turn that works off a backlog may exceed the limit. Otherwise groups that deliver to each
 /// other would stop for good once they are full.
 result<void> check_backlog(persister& from, const receiver& to) {
-  const std::uint64_t size = to.backlog->size(), most = to.queue.most;
+  const std::uint64_t size = to.backlog->size(), most = to.queue.capacity;
   if (size < most || replaces_own_message(from, to)) return {};
   const bool has_caller = from.turn_trigger() == persister::trigger::event;
   const bool is_delivery = from.mark() && from.mark()->delivery;
@@ -89,7 +89,7 @@ result<void> check_backlog(persister& from, const receiver& to) {
 error backlog_is_full(receiver_backlog& of, std::uint64_t most) {
   of.count_refused();
   return error_access::refusal(
-      error{errc::limit, "the backlog of '" + of.id + "' has reached its `capacity` (`most`) of " +
+      error{errc::limit, "the backlog of '" + of.id + "' has reached its `capacity` of " +
                              std::to_string(most) +
                              " messages: see `coppice queue` and `coppice topic`"});
 }

@@ -99,7 +99,7 @@ bool partition::shard_watch::admit(pending_delivery& p, const request& message) 
 /// comes from an outside service.
 bool partition::shard_watch::explains(const pending_delivery& p, errc code,
                                       const cause_ptr& why) const {
-  if (!is_any_stalled() || of_.limiter_->spec.retry.tries <= 1) return false;
+  if (!is_any_stalled() || of_.limiter_->spec.retry.max_attempts <= 1) return false;
   if (of_.policy_->results() && !is_consumer_stalled(p)) return false;
   constexpr std::array of_waiting{errc::timeout, errc::expired, errc::limit, errc::overloaded};
   return std::ranges::any_of(of_waiting, [&](errc each) {

@@ -70,7 +70,7 @@ class subscription_writer final : public actor<store_subscription, subscription_
   bool is_known_ = false;
 };
 
-std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_spec& spec,
+std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_options& spec,
                                              const event_type& event, const schema& fields) {
   refuse_in_subtree(parent, "topic", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
@@ -103,10 +103,10 @@ std::shared_ptr<topic_context> topic_at(const cell& parent, const cell* address,
                          parent.path()}};
 }
 
-void add_subscription(children& to, topic_context& topic, const queue_spec& spec) {
-  topic.declare(spec.id, spec.most);
+void add_subscription(children& to, topic_context& topic, const queue_options& spec) {
+  topic.declare(spec.id, spec.capacity);
   to.add<subscription_writer>(
-      derived_id(spec.id, ".subscription"), subscription_key(topic.id, spec.id), spec.most,
+      derived_id(spec.id, ".subscription"), subscription_key(topic.id, spec.id), spec.capacity,
       durable_registry::of(detail_ref::get(to.self())->home()).open_store());
 }
 

@@ -28,7 +28,7 @@ void topic_publisher::take(const store::record& found) {
   const std::size_t name_at = subscription_key(topic_->id, {}).size();
   stored_.clear();
   for (const store::piece& row : found.rows) {
-    subscription_record stored{queue_spec{}.most};
+    subscription_record stored{queue_options{}.capacity};
     read_value(row.value, stored);
     stored_[from_key_segment(std::string_view{row.key}.substr(name_at))] = stored.most;
   }

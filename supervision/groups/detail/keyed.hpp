@@ -87,7 +87,7 @@ struct with_reopen {
 template <class T>
 inline constexpr bool is_queue_partition = false;
 
-/// See `group_spec`.
+/// See `group_options`.
 struct keyed_limits {
   std::uint32_t most;  ///< the maximum number of active actors
   std::chrono::milliseconds idle;  ///< the passivation timeout
@@ -95,7 +95,7 @@ struct keyed_limits {
   std::uint32_t always = 0;  ///< the number of always-on actors, with the keys 0, 1, ...
   bool alone = false;  ///< a singleton: the group's id determines its node
   bool queue = false;  ///< its actors are the partitions of a queue
-  std::uint32_t rank = 0;  ///< this node's, see `group_spec::rank`
+  std::uint32_t rank = 0;  ///< this node's, see `group_options::rank`
 };
 
 /// What a keyed group is constructed from, besides the arguments of its actors.

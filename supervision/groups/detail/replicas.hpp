@@ -108,7 +108,7 @@ struct with_more {
 
 using replica_maker = std::function<child_maker()>;
 struct pool_setup {
-  group_spec spec;  ///< with `copies` and `max_copies` as they apply to this node
+  group_options spec;  ///< with `copies` and `max_copies` as they apply to this node
   replica_maker make_replica;  ///< for those beyond `copies`
 };
 

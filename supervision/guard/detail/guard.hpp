@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/actors/actor.hpp>
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <array>
 #include <concepts>
@@ -95,7 +95,7 @@ class guard final : public actor_base {
   template <template <class...> class List>
   using events = List<>;
 
-  guard(const ref<>& to, const guard_spec& spec, const reply_check& is_failure);
+  guard(const ref<>& to, const guard_options& spec, const reply_check& is_failure);
   ~guard();
 
   /// Waits for the attempts in flight, and fails the other requests at once.

@@ -5,7 +5,7 @@
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 #include <cstdlib>
 #include <stdexcept>
@@ -76,7 +76,7 @@ class locker : public coppice::durable<State, Report> {
   coppice::result<typename Report::reply> on(const Report& r) {
     if (bug_ == "throws") throw std::runtime_error{"a bug"};
     if (bug_ == "exits") std::_Exit(3);
-    if (bug_ == "postpones") return coppice::not_now("the depot is closed");
+    if (bug_ == "postpones") return coppice::retry_later("the depot is closed");
     State& now = this->change();
     now.battery = r.battery;
     ++now.reports;
@@ -125,7 +125,7 @@ struct serviced_locker : coppice::durable<status_v1, report_v1, inspection, Repa
 };
 
 /// It needs a lease, which a program that only describes itself cannot get.
-struct inspector : coppice::single_actor<inspection> {
+struct inspector : coppice::singleton_actor<inspection> {
   coppice::done on(const inspection&) { return {}; }
 };
 
@@ -139,7 +139,7 @@ struct planner : coppice::durable<status_v1, inspection> {
 int main(int argc, char** argv) {
   coppice::program program{"lockers", "Keeps the status of parcel lockers."};
   std::string release = "first", bug, role, singleton = "inspector";
-  coppice::http::door_options listener{.address = "127.0.0.1:0"};
+  coppice::http::listener_options listener{.address = "127.0.0.1:0"};
   program.option("--release", release,
                  "first, edited, migrating, one-way, planning, leasing, repairs or inspections");
   program.option("--bug", bug,
@@ -147,7 +147,7 @@ int main(int argc, char** argv) {
                  "start: keys or singleton");
   program.option("--role", role, "of the singleton of `leasing`; also adds a keyed group with it");
   program.option("--singleton", singleton, "the id of that singleton");
-  program.option("--door", listener.address, "where the API listens");
+  program.option("--listen", listener.address, "where the API listens");
   return program.run(argc, argv, [&](coppice::children& top) {
     // The check has to find a group below a nested builder too.
     top.supervise("service", [=](coppice::children& service) {
@@ -160,11 +160,11 @@ int main(int argc, char** argv) {
       else if (release == "inspections")
         api.post<report_v1>("/lockers/{id}", service.keyed<serviced_locker<>>("lockers"));
       else add_lockers<status, report>(service, bug, api);
-      if (release == "planning") service.single<planner>("planner", bug == "singleton");
-      if (release == "leasing") service.single<inspector>({.id = singleton, .role = role});
+      if (release == "planning") service.singleton<planner>("planner", bug == "singleton");
+      if (release == "leasing") service.singleton<inspector>({.id = singleton, .role = role});
       if (!role.empty()) service.keyed<planner>({.id = "plans", .role = role}, false);
-      service.add<coppice::http::door>({.id = "listener", .backoff = {}}, listener,
-                                       service.add<coppice::http::router>("api", api));
+      service.add<coppice::http::listener>({.id = "listener", .backoff = {}}, listener,
+                                           service.add<coppice::http::router>("api", api));
     });
   });
 }

@@ -5,7 +5,7 @@
 //     /pay?ID       the wallet `ann` delivers a credit to the wallet ID, which fails while frozen
 //     /freeze?ID, /unfreeze?ID, /remind?ID
 //     /publish?ID   publishes to the topic `payments`
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
@@ -93,9 +93,9 @@ class gate : public coppice::actor<http::request> {
 
 int main(int argc, char** argv) {
   coppice::program service{"wallets", "A service for the tests of the coppice command."};
-  http::door_options door{.address = {}};
+  http::listener_options door{.address = {}};
   std::string mail = "subscription", group = "wallets";
-  service.option("--door", door.address, "where it listens");
+  service.option("--listen", door.address, "where it listens");
   service.option("--mail", mail, "what `mail` is: subscription, queue or none");
   service.option("--group", group, "the id of the wallets");
   return service.run(argc, argv, [&](coppice::children& top) {
@@ -103,11 +103,11 @@ int main(int argc, char** argv) {
     auto readers = top.add<reader>("reader");
     auto payments = top.topic<paid>("payments");
     top.subscribe("statistics", payments, readers);
-    const coppice::queue_spec spec{.id = "mail", .most = 32};
+    const coppice::queue_options spec{.id = "mail", .capacity = 32};
     if (mail == "subscription") top.subscribe(spec, payments, readers);
     if (mail == "queue") top.queue(spec, readers);
     if (door.address.empty()) return;
     top.subscribe_volatile("live", payments, readers);
-    top.add<http::door>("door", door, top.add<gate>("gate", wallets, payments));
+    top.add<http::listener>("door", door, top.add<gate>("gate", wallets, payments));
   });
 }

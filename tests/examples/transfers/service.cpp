@@ -3,7 +3,7 @@
 // it has applied, so that a lost or repeated message shows in its stored state.
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/store_monitor.hpp>
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
@@ -176,10 +176,10 @@ class gate : public coppice::actor<coppice::interleaved<http::request>, credit> 
 
 int main(int argc, char** argv) {
   coppice::program service{"transfers", "Transfers money, and tallies what it applies."};
-  http::door_options door;
+  http::listener_options door;
   std::string notice_file;
   bool uses_send = false;
-  service.option("--door", door.address, "the HTTP address");
+  service.option("--listen", door.address, "the HTTP address");
   service.option("--notices", notice_file, "adds two queues, whose messages go to this file");
   service.flag("--send", uses_send, "credits with `send`, which loses money");
   return service.run(argc, argv, [&](coppice::children& top) {
@@ -198,6 +198,6 @@ int main(int argc, char** argv) {
               .when = {top.add<coppice::store_monitor>("store")},
               .after = 0ms,
               .recover_after = 0ms});
-    top.add<http::door>({.id = "door", .backoff = {}}, door, gates);
+    top.add<http::listener>({.id = "door", .backoff = {}}, door, gates);
   });
 }

@@ -130,7 +130,7 @@ int main(int argc, char** argv) {
   program service{"crashing", "Crashes on request."};
   http::listener_options listener;
   std::string handler;
-  service.option("--door", listener.address, "where the API listens");
+  service.option("--listen", listener.address, "where the API listens");
   service.option("--own-handler", handler, "exits, resets or recovers");
   bool has_processes = false;
   service.flag("--processes", has_processes, "adds an isolated group and an external program");

@@ -67,7 +67,7 @@ struct leaker : coppice::actor<leak> {
 int main(int argc, char** argv) {
   coppice::program service{"filling", "A service for tests of the memory limit."};
   http::listener_options listener;
-  service.option("--door", listener.address, "where it listens");
+  service.option("--listen", listener.address, "where it listens");
   return service.run(argc, argv, [&](coppice::children& top) {
     const auto consumers = top.keyed<consumer>({.id = "consumers", .capacity = 1'000});
     const auto jobs = top.queue<job>("jobs", consumers);

@@ -31,7 +31,7 @@ class echoer : public actor<interleaved<echo>> {
 int main(int argc, char** argv) {
   program service{"https", "Echoes text over TLS."};
   http::listener_options listener{.deadline = 5s};
-  service.option("--door", listener.address, "where the API listens");
+  service.option("--listen", listener.address, "where the API listens");
   service.option("--connections", listener.connections, "the most open connections");
   service.option("--certificate", listener.tls_certificate, "a PEM file");
   service.option("--key", listener.tls_key, "a PEM file");

@@ -77,16 +77,16 @@ class waiter : public coppice::actor<work> {
 
 int main(int argc, char** argv) {
   coppice::program service{"workers", "A service for tests of scaling and of coppice chaos."};
-  http::door_options door;
+  http::listener_options door;
   bool lossy = false, with_notes = false;
-  service.option("--door", door.address, "where it listens");
+  service.option("--listen", door.address, "where it listens");
   service.flag("--lossy", lossy, "acknowledge before committing");
   service.flag("--notes", with_notes, "add the topic");
   return service.run(argc, argv, [&](coppice::children& top) {
     const auto counters = top.keyed<tally>("counters", lossy);
     const auto consumers = top.keyed<tally>("consumers", false);
-    const auto pool =
-        top.replicas<waiter>({.id = "pool", .copies = 4, .in_hand = 1}, service.cluster().self());
+    const auto pool = top.replicas<waiter>({.id = "pool", .replicas = 4, .max_in_flight = 1},
+                                           service.cluster().self());
     http::routes api{{.deadline = 30s}};
     api.post<add>("/counters/{id}", counters);
     api.get<look>("/counters/{id}", counters);
@@ -98,6 +98,6 @@ int main(int argc, char** argv) {
       api.post<note>("/notes/{id}", notes);
       api.events("/notes/{id}/feed", notes);
     }
-    top.add<http::door>({.id = "door", .backoff = {}}, door, top.add<http::router>("api", api));
+    top.add<http::listener>({.id = "door", .backoff = {}}, door, top.add<http::router>("api", api));
   });
 }

@@ -49,7 +49,7 @@ int main(int argc, char** argv) {
   double sample = 0.5;
   std::vector<std::string> zones{"north"};
   bool caches = true, prints = false;
-  service.option("--door", listener.address, "where the API listens");
+  service.option("--listen", listener.address, "where the API listens");
   service.option("-g,--greeting", greeting, "what the reporters answer");
   service.option("--sample", sample, "a fraction", -1, 1);
   service.option("--zones", zones, "a list of texts");

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A program on `runtime_core` has the engines that it lists, and no others.
 #include <coppice/runtime/config/config.hpp>
+#include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/engines/postgresql/engine.hpp>
-#include <coppice/runtime/groups/durable.hpp>
 #include <coppice/runtime/node/node.hpp>
 
 #include <iostream>

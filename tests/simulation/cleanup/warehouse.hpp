@@ -132,13 +132,13 @@ class warehouse {
 
   // ---- the service ------------------------------------------------------------------------------
 
-  static queue_spec queue_named(std::string id) {
+  static queue_options queue_named(std::string id) {
     return {.id = std::move(id), .retry = {20ms, 100ms, 2}};
   }
-  queue_spec jobs_queue() const {
-    queue_spec spec = queue_named("jobs");
-    spec.life = plan_.seed % 2 == 0 ? 2s : 20s;  // so its letters expire, or are evicted
-    spec.most = 32;
+  queue_options jobs_queue() const {
+    queue_options spec = queue_named("jobs");
+    spec.time_to_live = plan_.seed % 2 == 0 ? 2s : 20s;  // so its letters expire, or are evicted
+    spec.capacity = 32;
     return spec;
   }
 
@@ -154,10 +154,10 @@ class warehouse {
     tree.queue(jobs_queue(), ref<job>{worker_for("jobs")});
     here.news = tree.topic<job>("news");
     here.alerts = tree.topic<job>("alerts");
-    const group_spec spec{.id = "shelves",
-                          .idle = 500ms,
-                          .inbox = {.retry = {20ms, 100ms, 2}},
-                          .idempotency_ttl = 1s};
+    const group_options spec{.id = "shelves",
+                             .passivate_after = 500ms,
+                             .inbox = {.retry = {20ms, 100ms, 2}},
+                             .idempotency_ttl = 1s};
     if (is_new_[n.index() % plan_.nodes]) {
       const auto all = tree.keyed<new_shelf>(spec, &seen_);
       here.shelves = all;

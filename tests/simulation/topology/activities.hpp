@@ -7,7 +7,7 @@
 
 #include <coppice/actors/retry.hpp>
 #include <coppice/runtime/queue/activity.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 #include <algorithm>
 #include <set>
@@ -174,15 +174,15 @@ class scenario {
 
  private:
   ref<job> add_worker(children& tree) {
-    group_spec group{.id = "worker"};
+    group_options group{.id = "worker"};
     group.child.backoff = {1ms, 50ms, 1'000};
     group.idempotency_ttl = 500h;  // more than any clock is wrong
     switch (seen_.planned.stages.back().kind) {
       case part::replicas: return tree.replicas<plain_worker>(group, &seen_);
-      case part::singleton: return tree.single<plain_worker>(group, &seen_);
+      case part::singleton: return tree.singleton<plain_worker>(group, &seen_);
       case part::keyed: return tree.keyed<plain_worker>(group, &seen_);
       case part::durable_keyed: return tree.keyed<durable_worker>(group, &seen_);
-      case part::durable_singleton: return tree.single<durable_worker>(group, &seen_);
+      case part::durable_singleton: return tree.singleton<durable_worker>(group, &seen_);
       default: group.child.id = group.id; return tree.add<plain_worker>(group.child, &seen_);
     }
   }
@@ -233,7 +233,7 @@ class scenario {
   }
 
   job_history seen_;
-  queue_spec options_{.id = "jobs"};
+  queue_options options_{.id = "jobs"};
   bool has_guard_ = false;
   std::vector<ref<start_job, read_jobs>> callers_;  ///< by machine
   service nodes_;

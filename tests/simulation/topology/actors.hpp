@@ -221,7 +221,7 @@ class handler_call {
     ++shared_.failures[message];
     shared_.seen.handlers_healthy = false;
     if (choice == 2) throw std::runtime_error{"deliberate exception"};
-    return choice == 0 ? fail("deliberate failure") : not_now("deliberate delay");
+    return choice == 0 ? fail("deliberate failure") : retry_later("deliberate delay");
   }
 
   milliseconds work() const {
@@ -310,7 +310,7 @@ class plain_handler : public handler<actor<keyed_message, keyless_message, read_
     if (auto healthy = call.misbehave(); !healthy) co_return healthy;
     auto processing = process(call);
     auto reply = co_await processing;
-    // A relay that passes an error on has been executed. Only `not_now` says otherwise.
+    // A relay that passes an error on has been executed. Only `retry_later` says otherwise.
     call.record().applied = reply || reply.error().code() != errc::later;
     co_return reply;
   }

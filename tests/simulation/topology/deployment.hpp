@@ -40,7 +40,7 @@ class deployment {
       model.queues[s.queue.id] = {s.queue.most, s.queue.life};
       model.queues[s.id + ".inbox"] = s.broker_partitions > 0
                                           ? model.queues[s.queue.id]
-                                          : deletion_model::queue{s.group.inbox.most};
+                                          : deletion_model::queue{s.group.inbox.capacity};
     }
     for (const subscription_plan& s : p.subscriptions)
       model.queues[s.queue.id] = {s.queue.most, s.queue.life};

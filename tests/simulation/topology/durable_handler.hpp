@@ -80,7 +80,7 @@ class durable_handler
     stored_state& changed = change();
     if (planned().handlers.saves && call.message % 5 == 0) {
       ++changed.saves;
-      auto saved = save_so_far();
+      auto saved = commit(*this);
       co_await saved;
     }
     changed.executions.push_back(call.id);
@@ -107,7 +107,7 @@ class durable_handler
   /// Waits until the state is committed, so that the history can take over what is erased. Erasing
   /// cancels the reminders, so their messages are delivered now.
   task<> archive_and_erase(const handler_call& call, std::string fired) {
-    auto saved = save_so_far();
+    auto saved = commit(*this);
     co_await saved;
     for (const std::size_t id : state().executions) seen().executions[id].applied = true;
     for (const auto& [name, reminder] : state().reminders)

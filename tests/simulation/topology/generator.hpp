@@ -32,7 +32,8 @@ class generator : random_source {
     choose_limits(plan_, *this);
     plan_.option_rarity = pick({0u, 0u, 8u, 3u});
     for (stage& s : plan_.stages) choose_options(s);
-    if (plan_.stages.back().group.inbox.most < inbox_spec{}.most) plan_.handlers.has_poison = false;
+    if (plan_.stages.back().group.inbox.capacity < inbox_options{}.capacity)
+      plan_.handlers.has_poison = false;
     plan_.handlers.segfaults = !plan_.handlers.has_poison && one_in(8);
     choose_shards(plan_, *this);
   }
@@ -84,7 +85,7 @@ class generator : random_source {
     stage s{kind, name_of(kind) + std::to_string(plan_.stages.size())};
     s.group.id = s.group.child.id = s.guard.id = s.queue.id = s.id;
     if (kind == part::topic) s.queue.id += "_next";
-    s.queue.each = s.group.inbox.each = plan_.attempt_timeout;
+    s.queue.each = s.group.inbox.attempt_timeout = plan_.attempt_timeout;
     if (kind == part::replicas) s.group.copies = pick({1u, 3u});
     if (kind == part::plain) {  // otherwise a few exceptions would stop the whole tree
       s.group.child.backoff = {};
@@ -109,7 +110,7 @@ class generator : random_source {
     s.queue.in_hand = pick({1u, 4u, 16u, 64u});
     s.queue.retry = {20ms, 400ms, pick({1u, 2u, 3u, 1'000u})};
     // `most` also bounds the dead letters, and a deleted one could not be told from a lost message.
-    if (s.queue.retry.tries == 1'000) s.queue.most = pick({64u, 256u});
+    if (s.queue.retry.max_attempts == 1'000) s.queue.most = pick({64u, 256u});
   }
 
   void choose_faults() {
@@ -152,9 +153,9 @@ class generator : random_source {
     for (stage& s : plan_.stages)
       if (plan_.small_limits) shrink_inbox(s.group.inbox);
     const std::size_t count = plan_.stages.size();
-    plan_.handlers.has_poison = count > 1 && plan_.stages[count - 2].delivers() &&
-                                plan_.stages.back().group.inbox.most == inbox_spec{}.most &&
-                                one_in(2);
+    plan_.handlers.has_poison =
+        count > 1 && plan_.stages[count - 2].delivers() &&
+        plan_.stages.back().group.inbox.capacity == inbox_options{}.capacity && one_in(2);
     plan_.repeats_requests = plan_.stages[0].is_durable() && (!plan_.uses_outbox() || one_in(3));
     plan_.is_quiet_after_faults = one_in(2);
     // The longest delays lie beyond the time for which a node looks ahead.
@@ -188,14 +189,14 @@ class generator : random_source {
                 hand_off::reminder});
   }
 
-  void shrink_inbox(inbox_spec& inbox) {
-    inbox.in_hand = pick({1u, 8u, 512u});
+  void shrink_inbox(inbox_options& inbox) {
+    inbox.max_in_flight = pick({1u, 8u, 512u});
     inbox.retry = {20ms, 400ms, pick({1u, 3u, 1'000u, 1'000u})};
-    if (inbox.retry.tries == 1'000 && one_in(2)) inbox.most = 32;
+    if (inbox.retry.max_attempts == 1'000 && one_in(2)) inbox.capacity = 32;
   }
 
   void add_subscriptions(const std::string& topic) {
-    const backoff retry{500ms, 20s, 1'000};
+    const retry_options retry{500ms, 20s, 1'000};
     subscription_plan troubled{.queue = {.id = topic + "_troubled", .retry = retry}};
     troubled.is_stuck = one_in(2);
     if (!troubled.is_stuck) troubled.work = 40ms;
@@ -223,7 +224,8 @@ class generator : random_source {
     if (s.group.in_hand == 0) s.group.max_copies = 0;
     if (s.group.child.backoff == no_backoff) s.group.child.park = false;
     // A message could never be handled if every attempt timed out.
-    for (milliseconds* const timeout : {&s.queue.each, &s.group.inbox.each, &s.guard.each})
+    for (milliseconds* const timeout :
+         {&s.queue.each, &s.group.inbox.attempt_timeout, &s.guard.each})
       if (*timeout > 0ms) *timeout = std::max(*timeout, 3 * plan_.handlers.work);
     // A repeat is a new request once a trusted clock says that the key has expired.
     const milliseconds unnoticed = plan_.is_one_clock_ahead ? 0ms : 2 * plan_.clock_skew;

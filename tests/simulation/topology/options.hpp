@@ -6,7 +6,7 @@
 #include <coppice/actors/detail/fields.hpp>
 #include <coppice/runtime/testing/memory_store.hpp>
 #include <coppice/supervision/groups/detail/internal_limits.hpp>
-#include <coppice/supervision/spec.hpp>
+#include <coppice/supervision/options.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -41,8 +41,8 @@ option<Spec, T> choose(const char* name, T Spec::*member,
 inline constexpr const char *role_of_two = "two", *role_of_one = "one";
 inline constexpr milliseconds ten_years = 24h * 3'650;
 
-inline auto options_of(const child_spec&) {
-  using s = child_spec;
+inline auto options_of(const child_options&) {
+  using s = child_options;
   return std::tuple{
       choose("id", &s::id),
       choose("restart", &s::restart, {transient}),  // groups refuse `temporary`
@@ -64,8 +64,8 @@ inline std::vector<backoff> retry_choices() {
   return {{5ms, 100ms, 1'000}, {20ms, 400ms, 1}, {100ms, 5s, 3}, {2s, 20s, 20}};
 }
 
-inline auto options_of(const inbox_spec&) {
-  using s = inbox_spec;
+inline auto options_of(const inbox_options&) {
+  using s = inbox_options;
   return std::tuple{choose("retry", &s::retry, retry_choices()),
                     choose("each", &s::each, {1s, 5s, 15min}),
                     choose("in_hand", &s::in_hand, {1, 3, 8, 32, 60'000}),
@@ -73,8 +73,8 @@ inline auto options_of(const inbox_spec&) {
                     choose("report_after", &s::report_after, {1ms, 2s})};
 }
 
-inline auto options_of(const group_spec&) {
-  using s = group_spec;
+inline auto options_of(const group_options&) {
+  using s = group_options;
   return std::tuple{choose("id", &s::id),
                     choose("role", &s::role, {role_of_two, role_of_one}),
                     choose("copies", &s::copies, {2, 5}),
@@ -89,8 +89,8 @@ inline auto options_of(const group_spec&) {
                     choose("rank", &s::rank)};
 }
 
-inline auto options_of(const guard_spec&) {
-  using s = guard_spec;
+inline auto options_of(const guard_options&) {
+  using s = guard_options;
   return std::tuple{choose("id", &s::id),
                     choose("retry", &s::retry, {no_backoff, {1ms, 10ms, 20}}),
                     choose("each", &s::each, {500ms, 5s}),
@@ -100,8 +100,8 @@ inline auto options_of(const guard_spec&) {
                     choose("max_wait", &s::max_wait, {20ms, 3s})};
 }
 
-inline auto options_of(const queue_spec&) {
-  using s = queue_spec;
+inline auto options_of(const queue_options&) {
+  using s = queue_options;
   return std::tuple{choose("id", &s::id),
                     choose("role", &s::role, {role_of_two, role_of_one}),
                     choose("retry", &s::retry, retry_choices()),
@@ -165,7 +165,7 @@ void vary(Spec& spec, random_source& random, std::uint64_t rarity) {
 }
 
 /// Resets the options that the builder refuses for a keyed group or a singleton.
-inline void make_valid_for_keys(group_spec& group) {
+inline void make_valid_for_keys(group_options& group) {
   group.copies = 1;
   group.in_hand = group.max_copies = 0;
   group.child.own_thread = false;

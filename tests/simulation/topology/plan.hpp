@@ -47,9 +47,9 @@ inline const char* name_of(hand_off how) {
 struct stage {
   part kind = part::plain;
   std::string id{};
-  group_spec group{};  ///< used by stages with a handler
-  guard_spec guard{};
-  queue_spec queue{};  ///< of a topic: the subscription that leads to the next stage
+  group_options group{};  ///< used by stages with a handler
+  guard_options guard{};
+  queue_options queue{};  ///< of a topic: the subscription that leads to the next stage
   hand_off forwards = hand_off::ask;
   std::size_t broker_partitions = 0;  ///< of a queue; 0: it is kept in the store
 
@@ -66,7 +66,7 @@ struct handler_plan {
   milliseconds work{0};  ///< how long the consumer takes for every message
   bool fails = false, defers = false, throws = false;
   bool overruns = false;  ///< succeeds only after the attempt timeout
-  bool erases = false, saves = false;  ///< durable handlers call `erase()`, `save_so_far()`
+  bool erases = false, saves = false;  ///< durable handlers call `erase()`, `commit(*this)`
   bool has_poison = false;  ///< the consumer fails `poison_message` until the rest has drained
   bool segfaults = false;  ///< that message crashes the consumer's process instead
 };
@@ -74,7 +74,7 @@ inline constexpr std::size_t poison_message = 4;
 
 /// A further subscription of the chain's topic. Its consumer is a durable singleton.
 struct subscription_plan {
-  queue_spec queue{};
+  queue_options queue{};
   std::size_t first_node = 0;  ///< the nodes before this one do not declare it
   milliseconds work{0};
   bool is_stuck = false;  ///< its consumer fails every message until the rest has drained
@@ -84,7 +84,8 @@ struct plan : environment {
   std::size_t keys = 0;  ///< 0: messages have no key
   bool small_limits = false;
   std::uint64_t option_rarity = 0;  ///< see `vary`
-  milliseconds attempt_timeout = queue_spec{}.each;  ///< unless the stage's option is varied
+  milliseconds attempt_timeout =
+      queue_options{}.attempt_timeout;  ///< unless the stage's option is varied
   std::vector<stage> stages{};
   handler_plan handlers{};
   std::size_t burst_size = 0;
@@ -121,21 +122,23 @@ struct plan : environment {
   /// Whether `deliver` may find a backlog full, which rolls its turn back.
   bool may_refuse_deliveries() const {
     return uses_outbox() && std::any_of(stages.begin(), stages.end(), [](const stage& s) {
-             return s.queue.most < queue_spec{}.most || s.group.inbox.most < inbox_spec{}.most;
+             return s.queue.most < queue_options{}.capacity ||
+                    s.group.inbox.capacity < inbox_options{}.capacity;
            });
   }
   /// Whether a queue may delete dead letters, because they are too many or too old.
   bool may_delete_dead_letters() const {
     return std::any_of(stages.begin(), stages.end(), [](const stage& s) {
-      return s.queue.most < queue_spec{}.most || s.group.inbox.most < inbox_spec{}.most ||
-             s.queue.life < queue_spec{}.life;
+      return s.queue.most < queue_options{}.capacity ||
+             s.group.inbox.capacity < inbox_options{}.capacity ||
+             s.queue.life < queue_options{}.time_to_live;
     });
   }
   /// A handler that takes this long may time out, or be killed by a graceful shutdown.
   milliseconds shortest_timeout() const {
     milliseconds shortest = attempt_timeout;
     for (const stage& s : stages) {
-      shortest = std::min({shortest, s.queue.each, s.group.inbox.each});
+      shortest = std::min({shortest, s.queue.each, s.group.inbox.attempt_timeout});
       if (s.guard.each > 0ms) shortest = std::min(shortest, s.guard.each);
       if (s.group.child.shutdown != infinity)
         shortest = std::min(shortest, s.group.child.shutdown.deadline());
@@ -179,7 +182,7 @@ inline std::string describe(const plan& p) {
   describe_outbox(out, p);
   const handler_plan& h = p.handlers;
   out << "\nhandlers: take " << h.work.count() << " ms" << (h.fails ? ", fail" : "")
-      << (h.defers ? ", not_now" : "") << (h.throws ? ", throw" : "")
+      << (h.defers ? ", retry_later" : "") << (h.throws ? ", throw" : "")
       << (h.overruns ? ", overrun" : "") << (h.erases ? ", erase" : "")
       << (h.saves ? ", save_so_far" : "") << (h.has_poison ? ", poison" : "")
       << (h.segfaults ? ", segfault" : "");

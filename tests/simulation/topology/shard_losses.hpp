@@ -181,16 +181,16 @@ class scenario {
   }
 
   void build(testing::simulated_node& n, children& tree) {
-    const backoff retry{20ms, 400ms, 1'000};
+    const retry_options retry{20ms, 400ms, 1'000};
     const auto queue = [&](const char* id) {
-      return queue_spec{.id = id, .retry = retry, .in_hand = 4};
+      return queue_options{.id = id, .retry = retry, .max_in_flight = 4};
     };
     const auto group = [&](const char* id) {
-      return group_spec{.id = id, .inbox = {.retry = retry}};
+      return group_options{.id = id, .inbox = {.retry = retry}};
     };
     paths to;
     to.wallets = tree.keyed<wallet>(group("wallets"));
-    to.treasury = tree.single<wallet>(group("treasury"));
+    to.treasury = tree.singleton<wallet>(group("treasury"));
     to.queue = tree.queue<payment>(queue("payments"), to.wallets);
     to.front_queue = tree.queue<payment>(queue("front"), to.queue);
     to.topic = tree.topic<payment>(group("news"));

@@ -6,7 +6,7 @@
 
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/topic.hpp>
-#include <coppice/runtime/single/single.hpp>
+#include <coppice/runtime/single/singleton.hpp>
 
 namespace topology {
 
@@ -20,7 +20,7 @@ ref<E> add_topic(children& tree, const handler_options& options, const ref<E>& n
   for (const subscription_plan& s : p.subscriptions) {
     subscribers.emplace_back();
     if (options.node < s.first_node) continue;
-    const auto consumer = tree.single<subscriber>(s.queue.id + "_consumer", options.shared, &s);
+    const auto consumer = tree.singleton<subscriber>(s.queue.id + "_consumer", options.shared, &s);
     tree.subscribe(s.queue, topic, consumer);
     subscribers.back() = consumer;
   }
@@ -40,9 +40,9 @@ inline inlet add_stage(children& tree, const handler_options& options) {
   switch (s.kind) {
     case part::plain: return any_message(tree.add<plain_handler>(s.group.child, options));
     case part::replicas: return any_message(tree.replicas<plain_handler>(s.group, options));
-    case part::singleton: return any_message(tree.single<plain_handler>(s.group, options));
+    case part::singleton: return any_message(tree.singleton<plain_handler>(s.group, options));
     case part::durable_singleton: {
-      const auto to = tree.single<durable_handler>(s.group, options);
+      const auto to = tree.singleton<durable_handler>(s.group, options);
       return {to, to, to, to, to, {}, index_of(to)};
     }
     case part::keyed: return keyed_only(tree.keyed<plain_handler>(s.group, options));

@@ -27,13 +27,16 @@ inline std::vector<queue_info> queues_in(const plan& p) {
   std::vector<queue_info> all;
   for (const stage& s : p.stages) {
     if (p.uses_outbox() && (s.is_durable() || s.kind == part::topic))
-      all.push_back({s.id + ".inbox", s.id, s.group.inbox.retry.tries, s.group.inbox.most});
+      all.push_back(
+          {s.id + ".inbox", s.id, s.group.inbox.retry.max_attempts, s.group.inbox.capacity});
     if (p.uses_outbox() && s.broker_partitions > 0)
-      all.push_back({s.id + ".inbox", s.id, inbox_spec{}.retry.tries, s.queue.most});
-    if (s.has_queue()) all.push_back({s.queue.id, s.queue.id, s.queue.retry.tries, s.queue.most});
+      all.push_back({s.id + ".inbox", s.id, inbox_options{}.retry.max_attempts, s.queue.most});
+    if (s.has_queue())
+      all.push_back({s.queue.id, s.queue.id, s.queue.retry.max_attempts, s.queue.most});
     if (s.kind != part::topic) continue;
     for (const auto& [queue, first_node, work, is_stuck] : p.subscriptions)
-      all.push_back({queue.id, queue.id, queue.retry.tries, queue.most, first_node, is_stuck});
+      all.push_back(
+          {queue.id, queue.id, queue.retry.max_attempts, queue.most, first_node, is_stuck});
   }
   return all;
 }
@@ -84,7 +87,7 @@ class stored_rows {
 
   std::vector<std::string> due_rows_for(const queue_info& q) const {
     constexpr std::size_t most = 1'000;
-    const bool can_be_full = q.most < queue_spec{}.most;
+    const bool can_be_full = q.most < queue_options{}.capacity;
     if (can_be_full && !q.is_inbox()) return {};
     std::vector<std::string> keys = keys_below(detail::outbox_prefix(q.receiver), most);
     if (can_be_full) return keys;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// HTTP at both ends of a service: `http::door` and `http::client`, one asking the other.
+// HTTP at both ends of a service: `http::listener` and `http::client`, one asking the other.
 #include <coppice/actors/metrics.hpp>
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/http/fetch.hpp>
@@ -32,13 +32,13 @@ class greeter : public actor<http::request> {
 };
 
 /// Asks for a page of that door.
-class visitor : public actor<http::look_at_door> {
+class visitor : public actor<http::get_listener_state> {
  public:
-  visitor(ref<http::look_at_door> door, ref<http::fetch> web)
+  visitor(ref<http::get_listener_state> door, ref<http::fetch> web)
       : door_(std::move(door)), web_(std::move(web)) {}
 
-  task<result<http::door_state>> on(const http::look_at_door&) {
-    auto looking = ask(door_, http::look_at_door{}, 10s);
+  task<result<http::listener_state>> on(const http::get_listener_state&) {
+    auto looking = ask(door_, http::get_listener_state{}, 10s);
     auto there = co_await looking;
     if (!there) co_return there.error();
     const std::string url = "http://" + there->address + "/eve";
@@ -51,7 +51,7 @@ class visitor : public actor<http::look_at_door> {
   }
 
  private:
-  ref<http::look_at_door> door_;
+  ref<http::get_listener_state> door_;
   ref<http::fetch> web_;
 };
 
@@ -72,7 +72,7 @@ class site : public actor<interleaved<http::request>> {
     }
     --inside_;
     if (r.path == "/fail") co_return fail("no such page");
-    if (r.path == "/later") co_return not_now("it is night");
+    if (r.path == "/later") co_return retry_later("it is night");
     if (r.path == "/crash") throw std::runtime_error("secret");
     if (r.path == "/away")
       co_return http::response{.status = 302, .headers = {{"Location", "/here"}}};
@@ -97,16 +97,16 @@ class site : public actor<interleaved<http::request>> {
 };
 
 struct service {
-  explicit service(http::door_options at = {}, const http::client_options& how = {}) {
+  explicit service(http::listener_options at = {}, const http::client_options& how = {}) {
     at.address = "127.0.0.1:0";
     tree.emplace(actors, "site", [&, at](children& top) {
       top.intensity(100, 5s);
-      front =
-          top.add<http::door>("door", at, top.add<site>({.id = "pages", .shutdown = 10ms}, &most));
+      front = top.add<http::listener>("door", at,
+                                      top.add<site>({.id = "pages", .shutdown = 10ms}, &most));
       web = top.add<http::client>("web", how);
     });
     REQUIRE(tree->wait_until_up(10s));
-    address = talk.ask(front, http::look_at_door{}, 5s)->address;
+    address = talk.ask(front, http::get_listener_state{}, 5s)->address;
   }
   std::string url(const std::string& path) const { return "http://" + address + path; }
   result<http::response> get(http::fetch f, std::chrono::milliseconds deadline = 5s) {
@@ -121,7 +121,7 @@ struct service {
   std::atomic<int> most{0};
   coppice::system actors;
   outside talk{actors};
-  http::door::address front;
+  http::listener::address front;
   http::client::address web;
   std::string address;
   std::optional<supervised_tree> tree;
@@ -132,7 +132,7 @@ struct service {
 TEST_CASE("a page is an actor, and who reads it is another") {
   coppice::system actors;
   outside talk{actors};
-  ref<http::look_at_door> eve;
+  ref<http::get_listener_state> eve;
   supervised_tree tree{
       actors, "site", [&eve](children& top) {
         const auto greeters = top.replicas<greeter>({.id = "greeters", .replicas = 4});
@@ -143,7 +143,7 @@ TEST_CASE("a page is an actor, and who reads it is another") {
         eve = top.add<visitor>("eve", listener, web);
       }};
   REQUIRE(tree.wait_until_up(10s));
-  const auto read = talk.ask(eve, http::look_at_door{}, 10s);
+  const auto read = talk.ask(eve, http::get_listener_state{}, 10s);
   REQUIRE(read);
   CHECK(read->address == "good day, eve\n");
   CHECK(metrics::value(actors, "coppice_door_answers_total",
@@ -166,7 +166,7 @@ TEST_CASE("a request goes through a door to an actor, and its answer back") {
 }
 
 TEST_CASE("a door answers many requests at a time") {
-  service s{{.in_hand = 8}};
+  service s{{.max_in_flight = 8}};
   std::vector<std::future<std::string>> asked;
   for (int i = 0; i < 16; ++i)
     asked.push_back(std::async(std::launch::async, [&] { return s.page("/slow"); }));
@@ -188,7 +188,7 @@ TEST_CASE("errors have their statuses, and strangers learn nothing of what is in
   CHECK(told);
   auto hanging = std::async(std::launch::async, [&] { return s.page("/hang"); });
   REQUIRE(tools::eventually_equals(
-      [&] { return s.talk.ask(s.front, http::look_at_door{}, 5s).value().in_hand; }, 1));
+      [&] { return s.talk.ask(s.front, http::get_listener_state{}, 5s).value().in_hand; }, 1));
   time.advance(1h);
   CHECK(hanging.get().starts_with("504 "));
   const std::string crashed = s.page("/crash");
@@ -223,15 +223,15 @@ TEST_CASE("an answer that was fetched elsewhere can be handed on") {
     std::string url_;
   };
   service behind;
-  http::door::address front;
+  http::listener::address front;
   supervised_tree tree{behind.actors, "gate", [&](children& top) {
                          const auto web = top.add<http::client>("web");
-                         front = top.add<http::door>(
-                             "door", http::door_options{.address = "127.0.0.1:0"},
+                         front = top.add<http::listener>(
+                             "door", http::listener_options{.address = "127.0.0.1:0"},
                              top.add<gateway>("gateway", web, behind.url("")));
                        }};
   REQUIRE(tree.wait_until_up(10s));
-  const std::string at = behind.talk.ask(front, http::look_at_door{}, 5s)->address;
+  const std::string at = behind.talk.ask(front, http::get_listener_state{}, 5s)->address;
   const auto r = behind.get({.url = "http://" + at + "/long"});
   REQUIRE(r);
   CHECK(r->body.size() == 5'000);
@@ -290,27 +290,27 @@ TEST_CASE("with public_only nobody is connected with at an address that is not p
   CHECK(s.page("/a") == "denied: the URL leads to 127.0.0.1, which is not a public address");
   const std::string port = s.address.substr(s.address.find(':'));
   CHECK(s.say({.url = "http://localhost" + port}).starts_with("denied: the URL leads to "));
-  CHECK(s.talk.ask(s.front, http::look_at_door{}, 5s)->counted.connections == 0);
+  CHECK(s.talk.ask(s.front, http::get_listener_state{}, 5s)->counted.connections == 0);
 }
 
 TEST_CASE("a door that is restarted listens again, and who waited is told") {
   service s;
   auto waits = std::async(std::launch::async, [&] { return s.page("/hang"); });
-  while (s.talk.ask(s.front, http::look_at_door{}, 5s)->in_hand == 0)
+  while (s.talk.ask(s.front, http::get_listener_state{}, 5s)->in_hand == 0)
     std::this_thread::sleep_for(1ms);
   s.talk.exit(s.front, exit_reason::killed());
   CHECK(waits.get().starts_with("disconnected: "));
-  s.address = s.talk.ask(s.front, http::look_at_door{}, 5s)->address;
+  s.address = s.talk.ask(s.front, http::get_listener_state{}, 5s)->address;
   CHECK(s.page("/a") == "200 GET /a host=127.0.0.1");
 }
 
 TEST_CASE("a door that is told to stop takes no more, and answers what it has") {
-  service s{{.in_hand = 1}}, elsewhere;
+  service s{{.max_in_flight = 1}}, elsewhere;
   std::vector<std::future<std::string>> waiting;
   for (int i = 0; i < 3; ++i)  // one in hand, and two that wait in line
     waiting.push_back(
         std::async(std::launch::async, [&] { return elsewhere.say({.url = s.url("/slow")}); }));
-  const auto seen = [&] { return s.talk.ask(s.front, http::look_at_door{}, 5s).value(); };
+  const auto seen = [&] { return s.talk.ask(s.front, http::get_listener_state{}, 5s).value(); };
   REQUIRE(tools::eventually_equals([&] { return seen().counted.requests; }, 3));
   s.tree->request_stop();
   for (auto& w : waiting) CHECK(w.get() == "200 GET /slow host=127.0.0.1");

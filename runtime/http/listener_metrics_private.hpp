@@ -14,9 +14,9 @@ namespace coppice::http {
 detail::metric_series& answered_frames(detail::metric_registry& registry, const char* outcome);
 
 /// Records a listener's latency and response counts. Each series is looked up once. Thread-safe.
-class door_metrics {
+class listener_metrics {
  public:
-  door_metrics(detail::metric_registry& registry, std::string door_path);
+  listener_metrics(detail::metric_registry& registry, std::string listener_path);
 
   /// Serves as `server_options::on_response`.
   void operator()(unsigned status, std::chrono::steady_clock::duration took);
@@ -27,7 +27,7 @@ class door_metrics {
   detail::metric_series& responses(unsigned status);
 
   detail::metric_registry& registry_;
-  std::string door_;
+  std::string path_;
   detail::metric_series& seconds_;
   detail::metric_series& abandoned_;
   std::array<std::atomic<detail::metric_series*>, highest_status + 1> responses_{};  ///< by status

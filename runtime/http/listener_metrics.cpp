@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/door_metrics_private.hpp>
+#include <coppice/runtime/http/listener_metrics_private.hpp>
 
 #include <coppice/runtime/http/error_status_private.hpp>
 
@@ -30,32 +30,32 @@ detail::metric_series& answered_frames(detail::metric_registry& registry, const 
                       {{"outcome", outcome}});
 }
 
-door_metrics::door_metrics(detail::metric_registry& registry, std::string door_path)
+listener_metrics::listener_metrics(detail::metric_registry& registry, std::string listener_path)
     : registry_(registry),
-      door_(std::move(door_path)),
+      path_(std::move(listener_path)),
       seconds_(registry.own(detail::metric_kind::histogram, "coppice_http_seconds",
                             "Time from the first byte of a request to the start of its response.",
-                            {{"door", door_}})),
+                            {{"door", path_}})),
       abandoned_(registry.own(detail::metric_kind::counter, "coppice_http_abandoned_total",
                               "Requests whose client disconnected before the response.",
-                              {{"door", door_}})) {
+                              {{"door", path_}})) {
   // Prometheus sees no increase in a series that begins above zero.
   for (const unsigned status : {200U, 500U, 503U, 504U}) responses(status);
   answered_frames(registry, "reply");
 }
 
-void door_metrics::operator()(unsigned status, std::chrono::steady_clock::duration took) {
+void listener_metrics::operator()(unsigned status, std::chrono::steady_clock::duration took) {
   seconds_.observe(std::chrono::duration<double>(took).count());
   (status == 0 ? abandoned_ : responses(status)).add(1);
 }
 
-detail::metric_series& door_metrics::responses(unsigned status) {
+detail::metric_series& listener_metrics::responses(unsigned status) {
   status = std::min(status, highest_status);  // RFC 9110, 15: clients treat higher ones as 5xx
   std::atomic<detail::metric_series*>& known = responses_[status];
   if (!known.load())
     known = &registry_.own(detail::metric_kind::counter, "coppice_http_responses_total",
                            "Responses that an HTTP listener has sent, by status code.",
-                           {{"door", door_}, {"code", code_label(status)}});
+                           {{"door", path_}, {"code", code_label(status)}});
   return *known.load();
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/http/door.hpp>
+#include <coppice/runtime/http/listener.hpp>
 
 #include <coppice/actors/detail/admission_control.hpp>
 #include <coppice/actors/detail/core.hpp>
@@ -8,9 +8,9 @@
 #include <coppice/runtime/base/buffer_budget_private.hpp>
 #include <coppice/runtime/http/answer_recorder_private.hpp>
 #include <coppice/runtime/http/detail/request_traits.hpp>
-#include <coppice/runtime/http/door_metrics_private.hpp>
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/http_spans_private.hpp>
+#include <coppice/runtime/http/listener_metrics_private.hpp>
 #include <coppice/runtime/http/origin_registry_private.hpp>
 #include <coppice/runtime/http/server_clock_private.hpp>
 #include <coppice/runtime/http/server_private.hpp>
@@ -34,15 +34,15 @@ namespace {
 /// The limit for request headers. Browsers send up to 16 KiB of cookies to some sites.
 constexpr std::size_t header_bytes = std::size_t{32} * 1024;
 
-const door_options& checked(const door_options& o) {
+const listener_options& checked(const listener_options& o) {
   const auto refuse = [](const std::string& text) {
     throw bad_result{error{errc::invalid, "an HTTP listener's " + text}};
   };
   constexpr std::size_t most = 60'000;
   if (o.connections < 1 || o.connections > most)
     refuse("connections are " + std::to_string(o.connections) + ": choose 1 to 60000");
-  if (o.in_hand < 1 || o.in_hand > most)
-    refuse("`max_in_flight` (`in_hand`) is " + std::to_string(o.in_hand) + ": choose 1 to 60000");
+  if (o.max_in_flight < 1 || o.max_in_flight > most)
+    refuse("`max_in_flight` is " + std::to_string(o.max_in_flight) + ": choose 1 to 60000");
   for (const auto& [name, time] : {std::pair{"deadline", o.deadline},
                                    {"idle_timeout", o.idle_timeout},
                                    {"stall_timeout", o.stall_timeout}})
@@ -57,7 +57,7 @@ const door_options& checked(const door_options& o) {
   return o;
 }
 
-server_options for_anyone(const door_options& o) {
+server_options for_anyone(const listener_options& o) {
   server_options s;
   s.address = o.address;
   s.limits.header_bytes = header_bytes;
@@ -84,8 +84,8 @@ constexpr milliseconds crowded_time{10'000};
 constexpr std::uint32_t extra_preflights = 32;
 
 /// Counts the clients that are reset for one reason, and logs one every 10 s.
-auto reset_reporter(const door& listener, detail::cell& here, const char* metric, const char* help,
-                    const char* warning) {
+auto reset_reporter(const listener& listener, detail::cell& here, const char* metric,
+                    const char* help, const char* warning) {
   detail::metric_series& closes =
       here.home().metrics.own(detail::metric_kind::counter, metric, help, {{"door", here.path()}});
   return [&listener, &closes, warning,
@@ -101,7 +101,7 @@ auto reset_reporter(const door& listener, detail::cell& here, const char* metric
 }  // namespace
 
 /// A pointer, because a request is moved many times before it is answered.
-struct door::arrival {
+struct listener::arrival {
   struct parts {
     parts(request&& asked, way_back&& back, detail::owned_span span)
         : what(std::move(asked)), answer(std::move(back)), trace(std::move(span)) {}
@@ -124,7 +124,7 @@ struct door::arrival {
 };
 
 /// The current origin policy of the routers behind the listener. Thread-safe.
-class door::handler_origins {
+class listener::handler_origins {
  public:
   handler_origins(const detail::cell& listener, const detail::cell* handler)
       : registry_(detail::origin_registry::of(listener)),
@@ -145,23 +145,23 @@ class door::handler_origins {
 
 /// Holds incoming requests. The mailbox is not used, because its messages are lost when the actor
 /// stops.
-struct door::request_inbox {
+struct listener::request_inbox {
   std::mutex mutex;
   std::vector<arrival> arrived;
   std::vector<arrival> taken;  ///< only for the listener; it keeps its capacity
   std::atomic<bool> was_full{false};
 };
 
-struct door::wait_queue : slot_queue<arrival> {
+struct listener::wait_queue : slot_queue<arrival> {
   using slot_queue::slot_queue;
 };
 
-door::door(const door_options& options, ref<request> to)
+listener::listener(const listener_options& options, ref<request> to)
     : options_(checked(options)),
       to_(std::move(to)),
       origins_(std::make_unique<handler_origins>(*cell_, detail_ref::get(to_))),
       request_inbox_(std::make_shared<request_inbox>()),
-      waiting_requests_(std::make_unique<wait_queue>(options_.in_hand)),
+      waiting_requests_(std::make_unique<wait_queue>(options_.max_in_flight)),
       admission_(std::make_unique<detail::admission_control>(*cell_, options_.max_wait.count())) {
   const auto take = [origins = origins_.get(), incoming = request_inbox_,
                      here = detail::cell_ptr{cell_},
@@ -172,7 +172,7 @@ door::door(const door_options& options, ref<request> to)
     a->until = server_clock::now() + within;  // under the lock, so that the deadlines are in order
     incoming->arrived.push_back(std::move(a));
     if (incoming->arrived.size() > 1) return;
-    auto* const bell = new detail::event_node<door_bell>({});
+    auto* const bell = new detail::event_node<requests_arrived>({});
     if (here->push(bell) == detail::lane::outcome::put) return;
     detail::destroy(bell);
     const arrival& refused = incoming->arrived.back();
@@ -181,16 +181,16 @@ door::door(const door_options& options, ref<request> to)
     incoming->arrived.clear();
   };
   server_options settings = for_anyone(options_);
-  settings.on_response = [count =
-                              std::make_shared<door_metrics>(cell_->home().metrics, cell_->path()),
-                          answers = answer_recorder{*cell_, detail::failure_type::response}](
-                             unsigned status, std::chrono::steady_clock::duration took) {
-    (*count)(status, took);
-    answers.add(status);
-  };
+  settings.on_response =
+      [count = std::make_shared<listener_metrics>(cell_->home().metrics, cell_->path()),
+       answers = answer_recorder{*cell_, detail::failure_type::response}](
+          unsigned status, std::chrono::steady_clock::duration took) {
+        (*count)(status, took);
+        answers.add(status);
+      };
   settings.on_full = [incoming = request_inbox_, here = detail::cell_ptr{cell_}] {
     if (incoming->was_full.exchange(true)) return;
-    auto* const bell = new detail::event_node<door_bell>({});
+    auto* const bell = new detail::event_node<requests_arrived>({});
     if (here->push(bell) != detail::lane::outcome::put) detail::destroy(bell);
   };
   settings.adapt_refusal = [origins = origins_.get()](const request& asked, response refused) {
@@ -221,21 +221,21 @@ door::door(const door_options& options, ref<request> to)
   log(*this, "listens", {{"address", server_->address()}});
 }
 
-door::~door() {
+listener::~listener() {
   server_.reset();
   // `stopping` has served these requests, so their notifications are no dead letters.
-  cell_->discard_messages(detail::event_node<door_bell>::type_record);
+  cell_->discard_messages(detail::event_node<requests_arrived>::type_record);
 }
 
-door_state door::on(const look_at_door&) {
-  return {server_->address(), server_->counts(), in_hand_,
+listener_state listener::on(const get_listener_state&) {
+  return {server_->address(), server_->counts(), in_flight_,
           static_cast<std::uint32_t>(waiting_requests_->size())};
 }
 
-void door::on(const door_bell&) { serve(); }
+void listener::on(const requests_arrived&) { serve(); }
 
 /// After a crash, requests in flight get no response; their connections are closed.
-task<> door::stopping(const exit_reason& why) {
+task<> listener::stopping(const exit_reason& why) {
   server::implementation& hosted = *server_->impl_;
   // A request that starts in the second half of the time might not get its response.
   const detail::tick time = cell_->shutdown_ms(), begin = cell_->now();
@@ -253,7 +253,7 @@ task<> door::stopping(const exit_reason& why) {
   }
 }
 
-void door::serve() {
+void listener::serve() {
   take_arrivals();
   drop_overdue();
   bool is_stricter = admission_->tighten();
@@ -262,11 +262,11 @@ void door::serve() {
     crowded_until_ = cell_->now() + crowded_time.count();
   }
   if (is_stricter || cell_->now() >= next_review_) review_waiting(is_stricter);
-  while (in_hand_ < options_.in_hand && !waiting_requests_->empty()) {
+  while (in_flight_ < options_.max_in_flight && !waiting_requests_->empty()) {
     arrival a = waiting_requests_->start();
     if (const auto flow = a->flow; !start(std::move(a))) waiting_requests_->finish(flow);
   }
-  if (in_hand_ < options_.in_hand) {
+  if (in_flight_ < options_.max_in_flight) {
     admission_->on_idle();
     timing_out_since_.reset();
   }
@@ -278,10 +278,10 @@ void door::serve() {
                                  ? departure_poll_interval
                                  : std::min(departure_poll_interval, options_.max_wait - waited);
   wake_at_ = cell_->now() + delay.count();
-  send_after("max_wait", delay, door_bell{});
+  send_after("max_wait", delay, requests_arrived{});
 }
 
-void door::take_arrivals() {
+void listener::take_arrivals() {
   std::unique_lock lock{request_inbox_->mutex};
   std::vector<arrival>& taken = request_inbox_->taken;
   taken.swap(request_inbox_->arrived);
@@ -290,16 +290,16 @@ void door::take_arrivals() {
   taken.clear();
 }
 
-void door::admit(arrival a) {
+void listener::admit(arrival a) {
   constexpr auto normal = detail::priority_level::normal;
   const auto flow = a->flow;
-  const std::size_t present = in_hand_ + waiting_requests_->size();
-  if (present < options_.in_hand) return waiting_requests_->add(flow, std::move(a));
+  const std::size_t present = in_flight_ + waiting_requests_->size();
+  if (present < options_.max_in_flight) return waiting_requests_->add(flow, std::move(a));
   if (preflights_ < extra_preflights && origins_->is_allowed_preflight(a->traits))
     return forward_preflight(std::move(a));
   // The waiting requests of one path must not use up the connections.
   if (cell_->now() < crowded_until_ && waiting_requests_->is_heavy(flow) &&
-      2 * present >= options_.connections + options_.in_hand) {
+      2 * present >= options_.connections + options_.max_in_flight) {
     admission_->report_refusal(normal);
     return shed(a);
   }
@@ -310,7 +310,7 @@ void door::admit(arrival a) {
 }
 
 /// The server itself answers a request whose deadline has passed.
-void door::drop_overdue() {
+void listener::drop_overdue() {
   for (; !waiting_requests_->empty(); waiting_requests_->take_oldest()) {
     const arrival& a = waiting_requests_->oldest();
     const milliseconds left = a->time_left();
@@ -328,7 +328,7 @@ void door::drop_overdue() {
 }
 
 /// Frees the requests whose clients have left. `is_stricter`: the others need a new admission.
-void door::review_waiting(bool is_stricter) {
+void listener::review_waiting(bool is_stricter) {
   next_review_ = cell_->now() + departure_poll_interval.count();
   std::vector<arrival> all;
   while (!waiting_requests_->empty()) all.push_back(waiting_requests_->take_oldest());
@@ -341,7 +341,7 @@ void door::review_waiting(bool is_stricter) {
 }
 
 /// False: the request takes no slot.
-bool door::start(arrival a) {
+bool listener::start(arrival a) {
   const milliseconds left = a->time_left();
   if (left <= milliseconds{0} || !a->answer.wanted()) {
     note_refused(a->trace, *cell_, errc::expired);
@@ -357,13 +357,13 @@ bool door::start(arrival a) {
     shed(a);
     return false;
   }
-  admission_->on_start(++in_hand_);
+  admission_->on_start(++in_flight_);
   const bool starts_late = 2 * left < options_.deadline;
   if (a->trace) detail::begin_span(a->trace, *cell_);
   const detail::trace_scope scope{a->trace};
   auto asking = ask(to_, std::move(a->what), left);
   std::move(asking).then([this, starts_late, a = std::move(a)](result<response> r) mutable {
-    --in_hand_;
+    --in_flight_;
     waiting_requests_->finish(a->flow);
     if (starts_late && !r && r.error().code() == errc::timeout) note_late_timeout();
     respond(a, std::move(r));
@@ -373,7 +373,7 @@ bool door::start(arrival a) {
 }
 
 /// A router answers a preflight without asking another actor, so the preflight needs no slot.
-void door::forward_preflight(arrival a) {
+void listener::forward_preflight(arrival a) {
   ++preflights_;
   if (a->trace) detail::begin_span(a->trace, *cell_);
   const detail::trace_scope scope{a->trace};
@@ -384,7 +384,7 @@ void door::forward_preflight(arrival a) {
   });
 }
 
-void door::respond(arrival& a, result<response> outcome) {
+void listener::respond(arrival& a, result<response> outcome) {
   response with = outcome ? std::move(*outcome) : refuse(outcome.error(), a->traits);
   // A lower status has a message from the handler, which the listener must not share with pages.
   const bool is_own_error = !outcome && with.status >= 500;
@@ -398,19 +398,19 @@ void door::respond(arrival& a, result<response> outcome) {
 /// A request has timed out after spending most of its time here. Few expire while they wait,
 /// because each timeout frees a slot for the next one. A receiver that sheds can tell keys apart,
 /// which the listener cannot, so that one gets half a deadline to free the slots first.
-void door::note_late_timeout() {
+void listener::note_late_timeout() {
   if (!timing_out_since_) timing_out_since_ = cell_->now();
   if (2 * (cell_->now() - *timing_out_since_) >= options_.deadline.count()) admission_->on_miss();
 }
 
-void door::shed(const arrival& a) {
+void listener::shed(const arrival& a) {
   response busy = refuse(error{errc::overloaded}, a->traits);
   note_refused(a->trace, *cell_, errc::overloaded);
   note_status(a->trace.get(), busy.status, 500);
   answered(a->answer, origins_->finish_refusal(a->traits, std::move(busy)));
 }
 
-void door::answered(const way_back& to, response with) {
+void listener::answered(const way_back& to, response with) {
   const unsigned digit = std::clamp(with.status / 100, 1u, 5u);
   auto*& known = answers_[digit - 1];
   if (!known)
@@ -422,7 +422,7 @@ void door::answered(const way_back& to, response with) {
   to(std::move(with));
 }
 
-response door::refuse(const error& why, const detail::request_traits& asked) {
+response listener::refuse(const error& why, const detail::request_traits& asked) {
   error_status told = status_for(*this, why);
   told.had_token = asked.has_bearer_token;
   return told.complete(refusal(told.status, told.message, told.hint));
@@ -433,7 +433,7 @@ response door::refuse(const error& why, const detail::request_traits& asked) {
 namespace coppice::detail {
 
 dispatch_result dispatch_to_listener(void* object, node* x, cell& here) {
-  return http::door::events<handlers>::dispatch<http::door>(object, x, here);
+  return http::listener::events<handlers>::dispatch<http::listener>(object, x, here);
 }
 
 }  // namespace coppice::detail
