@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 cmake_minimum_required(VERSION 3.25)
-project(coppice VERSION 0.8.0 LANGUAGES CXX
+project(coppice VERSION 0.9.0 LANGUAGES CXX
         DESCRIPTION "Supervised actors on the kernel of CAF")
 
 option(COPPICE_EXAMPLES "Build the examples" ${PROJECT_IS_TOP_LEVEL})
@@ -30,6 +30,7 @@ mark_as_advanced(COPPICE_PLAIN_PROGRAMS COPPICE_QUICK_BUILD)
 # First, because an enclosing project may have modules with the same names.
 list(PREPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 include(compile_options)
+include(installed_headers)
 include(coppice_library)
 include(precompiled_headers)
 include(check_coroutines)

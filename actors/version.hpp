@@ -9,5 +9,5 @@
 /// Releases before 0.7 lack this header, which `__has_include` detects.
 
 #define COPPICE_VERSION_MAJOR 0
-#define COPPICE_VERSION_MINOR 8
+#define COPPICE_VERSION_MINOR 9
 #define COPPICE_VERSION_PATCH 0

@@ -4,8 +4,8 @@
 #   coppice_library(actors LAYER actors SOURCES *.cpp HEADERS *.hpp LINKS CAF::core)
 #
 # defines the target coppice_actors, its alias coppice::actors, and installs and exports it under
-# that name. SOURCES and HEADERS are patterns within the layer's folder; headers that match none,
-# and all named *_private.hpp, are not installed.
+# that name. SOURCES and HEADERS are patterns within the layer's folder. A header that matches is
+# installed if programs need it; see installed_headers.cmake.
 #
 # The include root of a layer is <build>/include/<layer>; in it coppice/<layer> is a link to the
 # source folder. So <coppice/actors/ref.hpp> names the same file in the tree and installed, and a
@@ -63,12 +63,16 @@ function(coppice_library component)
   if(arg_SOURCES)
     file(GLOB sources CONFIGURE_DEPENDS ${arg_SOURCES})
   endif()
-  list(TRANSFORM arg_HEADERS PREPEND ${root}/coppice/${arg_LAYER}/)
+  list(TRANSFORM arg_HEADERS PREPEND ${PROJECT_SOURCE_DIR}/${arg_LAYER}/)
   set(headers "")
   if(arg_HEADERS)
-    file(GLOB headers CONFIGURE_DEPENDS ${arg_HEADERS})
+    file(GLOB candidates RELATIVE ${PROJECT_SOURCE_DIR} ${arg_HEADERS})
+    foreach(header IN LISTS candidates)
+      if(header IN_LIST COPPICE_INSTALLED_HEADERS)
+        list(APPEND headers ${root}/coppice/${header})
+      endif()
+    endforeach()
   endif()
-  list(FILTER headers EXCLUDE REGEX "(_private|/actors/version)\\.hpp$")
 
   set(target coppice_${component})
   # The list file and the language are given for a component that has no source file.

@@ -11,7 +11,7 @@ coppice_library(runtime LAYER runtime
                         config/detail/*.hpp cluster/detail/*.hpp http/detail/*.hpp
                         store/detail/*.hpp durable/*.hpp durable/detail/*.hpp queue/*.hpp
                         queue/detail/*.hpp single/*.hpp single/detail/*.hpp engines/*/*.hpp
-                        groups/*.hpp node/*.hpp process/*.hpp process/detail/*.hpp tcp/*.hpp
+                        node/*.hpp process/*.hpp process/detail/*.hpp tcp/*.hpp
                 LINKS coppice_supervision)
 coppice_library(runtime_core LAYER runtime SOURCES engines/bundled.cpp LINKS coppice_supervision)
 # Only a program that uses the HTTP client then loads libcurl.

@@ -2,25 +2,46 @@
 #pragma once
 
 /// @file
-/// What most services need: `#include <coppice/coppice.hpp>`.
-///
-/// Include the headers for these separately: activities, channels, TCP, drains, labels, settings,
-/// JSON, enum names, owned children, the patterns (such as `delegate` and `reply_set`), tests,
-/// engines, CAF and the blocking HTTP client.
+/// All that a service needs: `#include <coppice/coppice.hpp>`. Only the headers for tests, engines
+/// and CAF are separate.
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/ask.hpp>
+#include <coppice/actors/delegate.hpp>
+#include <coppice/actors/enum_names.hpp>
+#include <coppice/actors/event.hpp>
+#include <coppice/actors/exit_reason.hpp>
 #include <coppice/actors/failure_kind.hpp>
+#include <coppice/actors/label.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/actors/log_level.hpp>
+#include <coppice/actors/mailbox_policy.hpp>
 #include <coppice/actors/metrics.hpp>
+#include <coppice/actors/observer.hpp>
 #include <coppice/actors/outside.hpp>
+#include <coppice/actors/postpone.hpp>
 #include <coppice/actors/priority.hpp>
 #include <coppice/actors/readiness.hpp>
+#include <coppice/actors/reentrant.hpp>
+#include <coppice/actors/ref.hpp>
+#include <coppice/actors/reply_set.hpp>
+#include <coppice/actors/result.hpp>
 #include <coppice/actors/retry.hpp>
 #include <coppice/actors/system.hpp>
+#include <coppice/actors/task.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/actors/trace.hpp>
+#include <coppice/coppice.hpp>`.
+#include <coppice/runtime/cluster/channel.hpp>
 #include <coppice/runtime/cluster/cluster.hpp>
+#include <coppice/runtime/cluster/cluster_of.hpp>
+#include <coppice/runtime/cluster/drain.hpp>
+#include <coppice/runtime/cluster/missed_events.hpp>
+#include <coppice/runtime/cluster/opinion.hpp>
+#include <coppice/runtime/cluster/registry.hpp>
+#include <coppice/runtime/config/config.hpp>
+#include <coppice/runtime/config/liveness_options.hpp>
+#include <coppice/runtime/config/settings.hpp>
 #include <coppice/runtime/durable/commit.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/durable/index.hpp>
@@ -28,21 +49,37 @@
 #include <coppice/runtime/durable/key_listing.hpp>
 #include <coppice/runtime/durable/store_monitor.hpp>
 #include <coppice/runtime/durable/table.hpp>
+#include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/http/fetch.hpp>
+#include <coppice/runtime/http/http.hpp>
+#include <coppice/runtime/http/json.hpp>
 #include <coppice/runtime/http/listener.hpp>
 #include <coppice/runtime/http/presence.hpp>
 #include <coppice/runtime/http/routes.hpp>
+#include <coppice/runtime/http/stream.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/runtime/process/external.hpp>
 #include <coppice/runtime/process/isolated.hpp>
+#include <coppice/runtime/queue/activity.hpp>
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/runtime/single/singleton.hpp>
+#include <coppice/runtime/tcp/connect.hpp>
+#include <coppice/runtime/tcp/listener.hpp>
+#include <coppice/runtime/tcp/socket.hpp>
+#include <coppice/supervision/actor_key.hpp>
 #include <coppice/supervision/calls.hpp>
 #include <coppice/supervision/children.hpp>
+#include <coppice/supervision/feed.hpp>
 #include <coppice/supervision/key.hpp>
 #include <coppice/supervision/mode.hpp>
 #include <coppice/supervision/options.hpp>
+#include <coppice/supervision/report.hpp>
+#include <coppice/supervision/spawn_child.hpp>
+#include <coppice/supervision/spawn_subtree.hpp>
+#include <coppice/supervision/spec.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
+#include <coppice/supervision/tree.hpp>
+#include <coppice/version.hpp>

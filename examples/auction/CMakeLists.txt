@@ -9,7 +9,7 @@ if(COPPICE_GIT_URL)
   FetchContent_Declare(coppice GIT_REPOSITORY ${COPPICE_GIT_URL} GIT_TAG ${COPPICE_GIT_TAG})
   FetchContent_MakeAvailable(coppice)
 elseif(NOT TARGET coppice::runtime)  # it exists in Coppice's own tree
-  find_package(coppice 0.8 REQUIRED COMPONENTS runtime runtime_testing)
+  find_package(coppice 0.9 REQUIRED COMPONENTS runtime runtime_testing)
 endif()
 
 add_executable(auction main.cpp)

@@ -4,7 +4,6 @@
 #include "appraiser.hpp"
 #include "auction.hpp"
 
-#include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
 
 #include <algorithm>

@@ -6,7 +6,6 @@
 #include "flight.hpp"
 
 #include <coppice/coppice.hpp>
-#include <coppice/runtime/queue/activity.hpp>
 
 #include <string>
 #include <string_view>

@@ -1,10 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/reentrant.hpp>
 #include <coppice/coppice.hpp>
-#include <coppice/runtime/http/client.hpp>
-#include <coppice/runtime/http/json.hpp>
 
 #include <chrono>
 #include <optional>

@@ -5,7 +5,6 @@
 #include "booking.hpp"
 
 #include <coppice/coppice.hpp>
-#include <coppice/runtime/queue/activity.hpp>
 
 #include <string>
 

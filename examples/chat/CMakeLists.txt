@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 project(chat LANGUAGES CXX)
 
 if(NOT TARGET coppice::runtime)  # it exists in Coppice's own tree
-  find_package(coppice 0.8 REQUIRED COMPONENTS runtime)
+  find_package(coppice 0.9 REQUIRED COMPONENTS runtime)
 endif()
 
 # The page is compiled into the program: index.html becomes the constant index_html, and so on.

@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 project(first LANGUAGES CXX)
 
 if(NOT TARGET coppice::runtime_core)  # it exists in Coppice's own tree
-  find_package(coppice 0.8 REQUIRED COMPONENTS runtime_core)
+  find_package(coppice 0.9 REQUIRED COMPONENTS runtime_core)
 endif()
 
 add_executable(first first.cpp)

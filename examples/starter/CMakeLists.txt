@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 project(starter LANGUAGES CXX)
 
 if(NOT TARGET coppice::runtime)  # in Coppice's own tree it is there already
-  find_package(coppice 0.8 REQUIRED COMPONENTS runtime)
+  find_package(coppice 0.9 REQUIRED COMPONENTS runtime)
 endif()
 
 add_executable(starter starter.cpp)

@@ -277,7 +277,7 @@ response api::implementation::members() {
                                     {"text", to_utf8(one.text)},
                                     {"ago_ms", one.ago.count()}});
   if (!failures.empty()) body["failures"] = std::move(failures);
-  if (const auto modes = node.modes()) add_modes(*modes, body);
+  add_modes(node.modes(), body);
   return as_json(body);
 }
 

@@ -338,80 +338,76 @@ class node_view {
   /// Begins to stop the node in order, and returns.
   virtual result<void> stop() = 0;
 
-  virtual group_report groups() { return {}; }
-  virtual result<void> drain();
-  virtual result<void> undrain();
+  virtual group_report groups() = 0;
+  virtual result<void> drain() = 0;
+  virtual result<void> undrain() = 0;
   /// As `stop`, to be started again.
-  virtual result<void> restart();
+  virtual result<void> restart() = 0;
 
-  virtual std::vector<queue_row> queues() { return {}; }
+  virtual std::vector<queue_row> queues() = 0;
   /// `number` 0: all, the first hundred of each lane.
-  virtual result<std::vector<letter_row>> letters(const std::string& queue, std::uint64_t number);
-  /// `retry`, `drop`, `pause`, `resume`. How many letters, or lanes, that has changed.
-  virtual result<std::uint64_t> change_queue(const std::string& queue, const std::string& action,
-                                             std::uint64_t number);
+  virtual result<std::vector<letter_row>> letters(const std::string& queue,
+                                                  std::uint64_t number) = 0;
 
   /// Sentences about stored data that no node serves, and unused `[[queue]]` entries.
-  virtual std::vector<std::string> queue_warnings() { return {}; }
+  virtual std::vector<std::string> queue_warnings() = 0;
   /// See `coppice::list_keys`.
   virtual result<state_keys_page> state_keys(const std::string& group, const std::string& prefix,
-                                             const std::string& after, std::uint32_t limit);
-  virtual result<std::string> state_json(const std::string& group, const std::string& key);
+                                             const std::string& after, std::uint32_t limit) = 0;
+  virtual result<std::string> state_json(const std::string& group, const std::string& key) = 0;
   /// A page of the key's rows in the journal or table `<group>/<name>`.
   virtual result<std::string> rows_json(const std::string& id, const std::string& key,
-                                        const std::string& /*after*/) {
-    return state_json(id, key);
-  }
+                                        const std::string& after) = 0;
 
-  /// Nothing: the node does not support degraded modes.
-  virtual std::optional<mode_report> modes() { return std::nullopt; }
+  virtual mode_report modes() = 0;
   /// With stamp 0, the node chooses one above all that it knows. `invalid`: the name or the
   /// setting is; `already_present`: the node knows a later override.
-  virtual result<override_outcome> set_mode(const override_row& wanted);
+  virtual result<override_outcome> set_mode(const override_row& wanted) = 0;
 
   /// The topics that have stored subscriptions and, in a cluster, the others of this node.
-  virtual result<std::vector<topic_row>> topics() { return std::vector<topic_row>{}; }
+  virtual result<std::vector<topic_row>> topics() = 0;
   /// Returns soon, and is called again until it is done. `running`: the subscription is in use.
   virtual result<removal_step> unsubscribe(const std::string& topic,
-                                           const std::string& subscription);
+                                           const std::string& subscription) = 0;
 
   /// Discards the peer's data for `time`. `denied`: the cluster file does not allow faults.
-  virtual result<void> cut(const std::string& from, std::chrono::milliseconds time);
+  virtual result<void> cut(const std::string& from, std::chrono::milliseconds time) = 0;
 
-  virtual crash_listing crashes() { return {}; }
+  virtual crash_listing crashes() = 0;
   /// Ends the entries of this report, or all if it is empty. Returns their number.
-  virtual result<std::uint64_t> release_quarantine(const std::string& report);
+  virtual result<std::uint64_t> release_quarantine(const std::string& report) = 0;
 
   /// The node's types and, if `with_store`, the stored schemas; see docs/internals/catalog.md.
-  virtual result<std::string> catalog(bool with_store);
+  virtual result<std::string> catalog(bool with_store) = 0;
   /// Ends the wait of a node that cannot read stored data.
-  virtual result<void> accept_unreadable();
+  virtual result<void> accept_unreadable() = 0;
   /// Converts records after this key for a moment.
-  virtual result<migration_step> migrate_state(const std::string& group, const std::string& after);
+  virtual result<migration_step> migrate_state(const std::string& group,
+                                               const std::string& after) = 0;
   /// Scans the id's rows for a moment. True: its catalog entries are up to date.
   virtual result<bool> refresh_catalog(const std::string& id, bool is_first_step,
-                                       bool is_broker_drained);
+                                       bool is_broker_drained) = 0;
   /// `only_reloads`: another node has erased the record.
   virtual result<void> erase_state(const std::string& group, const std::string& key,
-                                   bool only_reloads);
+                                   bool only_reloads) = 0;
 
-  /// As `change_queue`, with the details of the outcome.
+  /// `action` is `retry`, `drop`, `pause` or `resume`.
   virtual result<queue_change> apply_to_queue(const std::string& queue, const std::string& action,
-                                              std::uint64_t number);
+                                              std::uint64_t number) = 0;
   /// A page of waiting messages. With a `number`, that message and its payload.
-  virtual result<std::string> waiting_json(const waiting_selection& chosen);
+  virtual result<std::string> waiting_json(const waiting_selection& chosen) = 0;
   /// Ends the retry delay of the selected messages.
-  virtual result<queue_change> retry_waiting(const waiting_selection& chosen);
+  virtual result<queue_change> retry_waiting(const waiting_selection& chosen) = 0;
   /// The reminders of a durable actor, and its incoming and outgoing messages.
-  virtual result<std::string> pending_json(const std::string& group, const std::string& key);
+  virtual result<std::string> pending_json(const std::string& group, const std::string& key) = 0;
   /// As `state_keys`, for the keys whose leading fields in the index have the values `equal`.
   virtual result<state_keys_page> index_keys(const std::string& index,
                                              const std::vector<std::string>& equal,
                                              const std::string& prefix, const std::string& after,
-                                             std::uint32_t limit);
+                                             std::uint32_t limit) = 0;
 
   /// Follows the turns of the actor at this path, until the result is destroyed.
-  virtual result<std::shared_ptr<detail::actor_tail>> open_tail(const std::string& path);
+  virtual result<std::shared_ptr<detail::actor_tail>> open_tail(const std::string& path) = 0;
 };
 
 /// Of each attempt to change something.

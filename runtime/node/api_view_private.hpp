@@ -55,7 +55,7 @@ class api_view final : public http::node_view {
   result<std::string> state_json(const std::string& group, const std::string& key) override;
   result<std::string> rows_json(const std::string& id, const std::string& key,
                                 const std::string& after) override;
-  std::optional<http::mode_report> modes() override;
+  http::mode_report modes() override;
   result<http::override_outcome> set_mode(const http::override_row& wanted) override;
   result<void> cut(const std::string& from, std::chrono::milliseconds time) override;
 

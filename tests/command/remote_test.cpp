@@ -21,6 +21,7 @@
 #include "ports.hpp"
 #include "process.hpp"
 #include "tools.hpp"
+#include "unsupported_view.hpp"
 
 using namespace coppice;
 using namespace std::chrono_literals;
@@ -29,7 +30,7 @@ using tools::contains;
 namespace {
 
 /// A node with an API and nothing else.
-class small_node final : public http::node_view {
+class small_node final : public testing::unsupported_view {
  public:
   explicit small_node(std::string named, http::server_options options = {})
       : name(std::move(named)),

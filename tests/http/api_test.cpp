@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "tools.hpp"
+#include "unsupported_view.hpp"
 
 using namespace coppice;
 using namespace std::chrono_literals;
@@ -44,7 +45,7 @@ tree_change change(std::uint64_t version, std::string parent, std::string id) {
 }
 
 /// A node whose every answer a test can set.
-class fake_node final : public http::node_view {
+class fake_node final : public testing::unsupported_view {
  public:
   http::health_report health() override { return how; }
   http::node_status status() override {
@@ -110,10 +111,10 @@ class fake_node final : public http::node_view {
   result<std::vector<http::letter_row>> letters(const std::string&, std::uint64_t) override {
     return all_letters;
   }
-  result<std::uint64_t> change_queue(const std::string& queue, const std::string& action,
-                                     std::uint64_t number) override {
+  result<http::queue_change> apply_to_queue(const std::string& queue, const std::string& action,
+                                            std::uint64_t number) override {
     steered += action + ' ' + queue + ' ' + std::to_string(number) + ' ';
-    return 1;
+    return http::queue_change{1};
   }
   result<std::vector<http::topic_row>> topics() override {
     return std::vector<http::topic_row>{{"bids", {{"mail", false, true, false, 7, true}}}};

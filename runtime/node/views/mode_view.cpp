@@ -41,7 +41,7 @@ std::vector<std::string> overloaded_paths(const detail::metric_registry& metrics
 
 }  // namespace
 
-std::optional<http::mode_report> api_view::modes() {
+http::mode_report api_view::modes() {
   detail::core& home = detail::core_of(*of_.home);
   http::mode_report report;
   for (const detail::mode_status& m : detail::mode_registry::of(home).all())

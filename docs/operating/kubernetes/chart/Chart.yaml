@@ -2,4 +2,4 @@ apiVersion: v2
 name: coppice
 description: Runs a Coppice service as a StatefulSet, with mutual TLS between its nodes.
 type: application
-version: 0.8.0
+version: 0.9.0

@@ -1,5 +1,0 @@
-// SPDX-License-Identifier: BSD-3-Clause
-#pragma once
-
-// The path of this header in earlier releases.
-#include <coppice/runtime/config/liveness_options.hpp>
