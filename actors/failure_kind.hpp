@@ -43,7 +43,7 @@ cause_ptr cause_of_kind(std::uint8_t kind, std::string what, std::string where =
 error invalid_request(std::string what);
 bool is_invalid_request(const error& e) noexcept;
 inline constexpr std::uint8_t invalid_request_kind = 255;  ///< never a `failure_kind`
-/// The end of the text for a reused idempotency key. Releases up to 0.5 look for it, so it must not
+/// The end of the text for a reused idempotency key. `stored_cause` looks for it, so it must not
 /// change.
 inline constexpr std::string_view reused_key_text =
     "' was used for a request with other content; use a new key for each request";

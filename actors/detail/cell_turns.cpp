@@ -320,7 +320,6 @@ bool inherit_chain(request& x, const request& r) {
 }
 
 error chain_too_long(const cell& where) {
-  // Release 0.7 knows only the outer kind, by which it answers 500.
   return error_access::declined(
       error{errc::limit,
             cause_of_kind(

@@ -215,7 +215,7 @@ struct call_mark {
   std::string_view lane{};  ///< whose it is; empty: it is none
   std::uint64_t event = 0;  ///< for the same key it rises with each event
   std::string_view key{};  ///< that the group has chosen; empty: the event has one itself
-  std::shared_ptr<attempt> delivery{};  ///< null: no delivery, or one from an older node
+  std::shared_ptr<attempt> delivery{};  ///< null: no delivery
   std::shared_ptr<const original_message> original{};  ///< null: this build knows all its fields
   bool repeated = false;  ///< another node may still hold a copy of this call
   bool is_offer = false;  ///< only for the old actor of a moving key: it must not start a new one

@@ -9,7 +9,7 @@
 
 /// `errc::limit` reports a resource that is full for a moment, such as a queue, and also a request
 /// that no retry can fit. The kind of the cause tells them apart, because it survives forwarding
-/// handlers, other nodes and stored replies. Earlier releases pass it on, and ignore it.
+/// handlers, other nodes and stored replies.
 namespace coppice::detail {
 
 /// Values of `cause::kind` below `invalid_request_kind`. They are stored and sent to other nodes.

@@ -21,7 +21,7 @@ enum class memory_pressure : std::uint8_t {
 /// Under critical pressure, a backlog of this size accepts no further large request.
 inline constexpr std::uint32_t backlog_kib_under_pressure = 1'024;
 
-/// Its cause needs `cause_kind::low_memory`. Release 0.5 looks for the text, which must not change.
+/// Its cause needs `cause_kind::low_memory`.
 inline constexpr const char* memory_refusal =
     "the node is close to its memory limit, and has refused the request without executing it; "
     "retry later";

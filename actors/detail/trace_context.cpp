@@ -102,7 +102,7 @@ std::string pack_context(const trace_context& x) {
   std::string bytes;
   if (is_untraced && !x.deferral) return bytes;
   bytes.reserve(packed_context_size);
-  // Release 0.3 takes a message with the trace id 0 for malformed.
+  // The stored form has no trace id 0.
   for (const std::uint64_t word : {x.trace.high, is_untraced ? 1 : x.trace.low, x.parent})
     append_big_endian(bytes, word);
   bytes += static_cast<char>((x.sampled ? sampled_flag : 0) | (is_untraced ? untraced_flag : 0) |

@@ -19,7 +19,7 @@ concept has_schema_version = requires {
   requires std::integral<std::remove_pointer_t<decltype(&T::schema_version)>>;
   typename std::bool_constant<(T::schema_version > 1)>;
 };
-/// Types of earlier releases may have a `schema_version` of their own.
+/// A `schema_version` alone may be the type's own.
 template <class T>
 concept versioned_type = requires { typename T::previous_version; } && has_schema_version<T>;
 template <class T>

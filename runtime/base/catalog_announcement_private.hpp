@@ -19,7 +19,6 @@ struct catalog_announcement {
   phase now = phase::earlier_release;
   std::vector<std::uint64_t> unreadable{};  ///< the identities of entries
   std::vector<std::uint64_t> trusted_indexes{};  ///< see `index_witness`
-  bool reads_checked_tokens = false;  ///< see `page_token`; since release 0.5
 
   bool operator==(const catalog_announcement&) const = default;
 };

@@ -13,13 +13,13 @@ namespace {
 
 /// As `why_unreadable`, but empty for an event that the build does not know.
 std::string why_misread(const catalog_entry& entry, const build_description& by) {
-  return by.is_inferred || reader_of(entry, by) ? why_unreadable(entry, by, {}) : std::string{};
+  return reader_of(entry, by) ? why_unreadable(entry, by, {}) : std::string{};
 }
 
 bool is_unreadable_already(const catalog_entry& entry, const planned_deployment& plan) {
   bool is_refused = false;
   for (const build_description& build : plan.running) {
-    if (!why_unreadable(entry, build, plan.stored).empty() && !build.is_inferred) is_refused = true;
+    if (!why_unreadable(entry, build, plan.stored).empty()) is_refused = true;
     else if (reader_of(entry, build)) return false;
   }
   return is_refused;
@@ -44,8 +44,8 @@ void add_running_keys(planned_deployment& plan) {
     key_definitions& recorded = plan.stored.keys[entry.id].recorded.events;
     if (!recorded.empty()) continue;
     for (const build_description& build : plan.running)
-      if (key_definitions keys = known_keys(build, entry.id); keys.size() > recorded.size())
-        recorded = std::move(keys);
+      if (build.keys.contains(entry.id) && build.keys.at(entry.id).size() > recorded.size())
+        recorded = build.keys.at(entry.id);
   }
 }
 
@@ -73,7 +73,6 @@ void check_coexistence(const build_description& running, const build_description
       found.warnings.insert("during the restart, the old nodes refuse " + why);
     else found.prevents_rollback.insert(why);
   }
-  if (running.is_inferred) return;
   for (const auto& [id, identity] : next.indexes) {
     const bool is_new = !running.indexes.contains(id);
     if (is_new || running.indexes.at(id) != identity)
@@ -116,7 +115,7 @@ void list_old_versions(const schema_node& of, const std::string& subject, bool i
   for (const schema_node& part : of.parts) list_old_versions(part, subject, true, to);
 }
 
-/// No scan sees a broker, and neither earlier releases nor other programs register their messages.
+/// No scan sees a broker, and other programs do not register their messages.
 std::string broker_caveat(const planned_deployment& plan, const build_description& next,
                           const std::string& shape) {
   std::string text;

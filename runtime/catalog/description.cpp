@@ -14,7 +14,6 @@
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
-#include <sstream>
 
 namespace coppice::detail {
 
@@ -93,24 +92,7 @@ std::string why_unreachable(const std::string& group, const build_description& b
          "key\" in docs/concepts/migrations.md";
 }
 
-key_definition key_of_message(const declared_type& type) {
-  key_definition key{type.written.event};
-  std::istringstream names{type.written.key_field};
-  for (std::string name; std::getline(names >> std::ws, name, ',');) key.key_fields.push_back(name);
-  const schema own = schema_in(type);
-  const schema_node newest = forms_of(parse_shape(own.shape)).rbegin()->second;
-  for (const schema_node& field : newest.parts)
-    key.all_fields.emplace_back(own.fields[field.first_name - 1]);
-  return key;
-}
-
-/// An earlier release takes marks and forms for appended fields.
-std::string with_plain_marks(std::string shape) {
-  for (std::size_t at = 0; (at = shape.find("t<v", at)) != std::string::npos;) shape[at + 2] = 'w';
-  return shape;
-}
-
-std::string conflict_of(const catalog_entry& entry, const declared_type& type, bool knows_versions,
+std::string conflict_of(const catalog_entry& entry, const declared_type& type,
                         const stored_schemas& all) {
   const shape_match match = match_versions(type.readable_shape, entry.shape);
   if (!is_well_formed(type.readable_shape)) return match.missing_version;
@@ -128,9 +110,7 @@ std::string conflict_of(const catalog_entry& entry, const declared_type& type, b
   if (const std::int32_t was = entry.key_position, is = type.written.key_position;
       was > 0 && is > 0 && was != is)
     return kind_conflict(static_cast<collection_kind>(was), static_cast<collection_kind>(is));
-  const std::string seen = knows_versions ? entry.shape : with_plain_marks(entry.shape);
-  if (std::string why = unknown_fields::conflict({seen, entry.names}, own); !why.empty())
-    return why;
+  if (std::string why = unknown_fields::conflict(stored, own); !why.empty()) return why;
   return all.removed.contains(entry.id) ? all.removed.at(entry.id).reuse(stored, own)
                                         : std::string{};
 }
@@ -175,35 +155,6 @@ build_description describe_build(core& home) {
                              readable_shape(codec.write_reply_shape)});
   }
   return build;
-}
-
-build_description infer_build(const stored_schemas& stored) {
-  build_description build{.is_inferred = true};
-  for (catalog_entry entry : stored.entries) {
-    if (entry.role >= data_role::dead_letter || !is_well_formed(entry.shape) ||
-        entry.shape == "{}" || is_collection_id(entry.id))
-      continue;
-    const std::string whole = entry.shape;
-    const schema_node first = first_version_of(parse_shape(whole));
-    entry.role = declared_role(entry.role);
-    entry.shape = shape_text(first);
-    entry.names = names_in(first, entry.names);
-    if (!has_versions(entry.shape)) build.types.push_back({entry, entry.event, entry.shape});
-  }
-  // `reader_of` takes the first, which should have the most fields.
-  std::ranges::stable_sort(build.types, std::greater{},
-                           [](const declared_type& x) { return x.readable_shape.size(); });
-  return build;
-}
-
-key_definitions known_keys(const build_description& build, const std::string& group) {
-  if (build.keys.contains(group)) return build.keys.at(group);
-  key_definitions keys;
-  for (const declared_type& type : build.types)
-    if (!build.is_inferred && type.written.id == group && !type.written.key_field.empty() &&
-        type.readable_shape.starts_with('{') && is_well_formed(type.readable_shape))
-      keys.push_back(key_of_message(type));
-  return keys;
 }
 
 std::uint64_t fingerprint_of(const build_description& build, std::string_view id) {
@@ -258,7 +209,7 @@ std::string subject_of(const catalog_entry& entry, const std::string& event) {
 std::string why_unreadable(const catalog_entry& entry, const build_description& build,
                            const stored_schemas& stored) {
   if (const declared_type* const type = reader_of(entry, build)) {
-    std::string why = conflict_of(entry, *type, !build.is_inferred, stored);
+    std::string why = conflict_of(entry, *type, stored);
     if (why.empty() && entry.role == data_role::state)
       why = why_unreachable(entry.id, build, stored);
     if (why.empty()) return {};
@@ -267,13 +218,6 @@ std::string why_unreadable(const catalog_entry& entry, const build_description& 
                 ? ". If the broker has none left, run `coppice state migrate --drained` or, while "
                   "nodes still write them, use --accept-unreadable"
                 : "");
-  }
-  if (build.is_inferred) {
-    const bool lacks_first = !is_collection_id(entry.id) && is_well_formed(entry.shape) &&
-                             has_versions(shape_text(first_version_of(parse_shape(entry.shape))));
-    return lacks_first ? subject_of(entry, entry.event) +
-                             ": an earlier release needs a `downgrade` to version 1"
-                       : "";
   }
   const auto has_id = [&entry](const declared_type& x) {
     return belongs_to(entry.id, x.written.id);

@@ -26,11 +26,9 @@ struct declared_type {
 struct build_description {
   std::vector<declared_type> types{};
   std::string store_file{};  ///< empty: it uses servers, or no store
-  /// It has been inferred from the data of an earlier release, which knows no versions.
-  bool is_inferred = false;
   std::map<std::string, std::uint64_t> indexes{};  ///< their identities, by id
-  std::map<std::string, key_definitions> keys{};  ///< by keyed group; empty before release 0.5
-  /// Only in a program's description of itself, and not in that of release 0.7 or earlier.
+  std::map<std::string, key_definitions> keys{};  ///< by keyed group
+  /// Only in a program's description of itself.
   std::optional<std::vector<declared_group>> groups{};
 };
 
@@ -44,18 +42,15 @@ std::string encode_report(const catalog_report& report);
 std::optional<catalog_report> decode_report(std::string_view bytes);
 
 /// With this variable, a node runs its builders, writes its report to `description_file` in that
-/// directory, and exits. A program of an earlier release, which would start instead, does not
+/// directory, and exits. A program that would start instead, such as a script, does not
 /// contain the name.
 inline constexpr const char* describe_variable = "COPPICE_DESCRIBE_BUILD_IN";
 inline constexpr const char* description_file = "description";
+/// Beside it, with `protocol_version` as a decimal number. The report's format depends on that.
+inline constexpr const char* protocol_file = "protocol";
 
 /// What the builders of this actor system have added so far.
 build_description describe_build(core& home);
-/// The readers that an earlier release must have for the data in its store.
-build_description infer_build(const stored_schemas& stored);
-/// The keys of a group's events. Release 0.4 reveals only those of the events that an inbox can
-/// hold, and earlier releases none.
-key_definitions known_keys(const build_description& build, const std::string& group);
 /// Equal for two builds that store the same types under `id`. Without an id, they store the same
 /// types under all ids, and have the same keys.
 std::uint64_t fingerprint_of(const build_description& build, std::string_view id = {});

@@ -9,8 +9,7 @@ namespace coppice {
 
 void cluster_shell::ask_for_clock(peer& p, time_point at) {
   constexpr std::chrono::seconds interval{2};
-  if (!p.compares_clocks || at < p.next_clock_question || p.machine->link() == wire::no_link)
-    return;
+  if (at < p.next_clock_question || p.machine->link() == wire::no_link) return;
   p.next_clock_question = at + interval;
   send_gossip(p, {.clock_question = clocks_.question()});
 }

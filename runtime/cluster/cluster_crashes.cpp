@@ -23,7 +23,7 @@ void cluster_shell::share_crashes() {
 }
 
 void cluster_shell::share_crashes(peer& p) {
-  if (!p.shares_crashes || !p.session->link()) return;
+  if (!p.session->link()) return;
   if (auto news = crashes_->gossip_for(p.index)) send_gossip(p, {.crashes = std::move(news)});
 }
 
@@ -35,7 +35,7 @@ void cluster_shell::on_crash_gossip(peer& p, detail::crash_gossip news) {
 
 bool cluster_shell::is_own_death_known() {
   return std::all_of(peers_.begin(), peers_.end(), [this](const auto& p) {
-    return !p->shares_crashes || !p->session->link() || crashes_->knows_own_death(p->index);
+    return !p->session->link() || crashes_->knows_own_death(p->index);
   });
 }
 

@@ -129,6 +129,7 @@ bool cluster_shell::on_hello(connection& c, std::span<const std::byte> payload) 
     const std::span<const std::byte> answer{verdict.answer};
     c.link->write({&answer, 1});
     c.link->close(verdict.why);
+    if (peer* other = find(verdict.has_other_protocol)) on_other_protocol(*other);
     return false;
   }
   peer* p = find(verdict.peer);
@@ -167,6 +168,7 @@ void cluster_shell::on_dial_failed(std::string_view name, bool refused, std::str
   if (!p) return;
   const time_point at = now();
   p->machine->dial_failed(refused, why, at);
+  on_no_other_protocol(*p);
   carry_out(*p);
   if (!p->machine->in_session()) {
     const std::string text = "node " + p->entry.name + " at " + p->entry.address +
@@ -254,14 +256,9 @@ void cluster_shell::carry_out(peer& p, association_action& a) {
       p.arrivals.emplace(options_.limits);
       const bool reborn = p.met && *p.met != a.peer.incarnation;
       p.met = a.peer.incarnation;
-      const auto shares = [&all = a.peer.features](std::string_view feature) {
-        return std::find(all.begin(), all.end(), feature) != all.end();
-      };
-      p.compares_clocks = shares(clock_feature);
-      p.shares_crashes = shares(crash_feature);
+      on_no_other_protocol(p);
       crashes_->on_session(p.index);
-      actors_->began(*p.actors, p.session->begin(bounds), reborn, shares(wire::trace_feature),
-                     shares(wire::run_feature), shares(wire::kind_feature));
+      actors_->began(*p.actors, p.session->begin(bounds), reborn);
       break;
     }
     case kind::attach: attach(p, a, nullptr); break;
@@ -276,6 +273,7 @@ void cluster_shell::carry_out(peer& p, association_action& a) {
                ": give all nodes the same file");
       p.tell_config = p.config_comes = true;
       break;
+    case kind::other_protocol: on_other_protocol(p); break;
     case kind::note: note(p, weight::warning, a.text); break;
   }
 }

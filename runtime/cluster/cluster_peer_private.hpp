@@ -47,13 +47,12 @@ struct cluster_shell::peer {
   detail::cluster_log::subject& losses;  ///< and about undeliverable messages to it
   time_point::duration silent{0};  ///< how long this node has run without receiving on the link
   node_incarnation linked{};  ///< the peer incarnation of the last link
-  bool compares_clocks = false;  ///< it has `clock_feature`
   time_point next_clock_question{};
   detail::dial_failures failed_dials;  ///< since the last link
 
   const std::shared_ptr<wire::peer_session> session = std::make_shared<wire::peer_session>();
 
-  std::atomic<bool> shares_crashes{false};  ///< it has `crash_feature`
+  std::atomic<bool> has_other_protocol{false};
   std::atomic<bool> absent{entry.optional};  ///< see `optional_peers`
   bool was_given_up = false;  ///< its proxies were told that it is absent
   std::atomic<time_point> cut_until{time_point::min()};

@@ -11,6 +11,7 @@
 #include <coppice/runtime/cluster/mode_sync_private.hpp>
 #include <coppice/runtime/cluster/optional_peers_private.hpp>
 #include <coppice/runtime/cluster/permissions.hpp>
+#include <coppice/runtime/cluster/protocol_conflicts_private.hpp>
 #include <coppice/runtime/crash/crash_registry_private.hpp>
 #include <coppice/runtime/wire/association.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
@@ -19,6 +20,7 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <map>
 #include <mutex>
 #include <optional>
 #include <random>
@@ -31,11 +33,6 @@ namespace coppice {
 namespace detail {
 class clock_monitor;
 }
-
-/// The handshake feature of nodes that compare their wall clocks.
-inline constexpr std::string_view clock_feature = "clock";
-/// The same for nodes that exchange crash reports.
-inline constexpr std::string_view crash_feature = "crashes";
 
 struct cluster_options {
   struct entry {
@@ -75,6 +72,7 @@ struct cluster_options {
   /// Gets all mode overrides after each change, on any thread. It must not block.
   std::function<void(const std::vector<detail::mode_override>&)> save_mode_overrides{};
   std::uint64_t build = 0;  ///< see `build_id`
+  std::uint32_t protocol = detail::protocol_version;
 };
 
 /// What rides in gossip frames. Fields may be appended.
@@ -129,6 +127,8 @@ class cluster_shell final : public wire::link_events, public wire::time_planner 
   bool cut_from(std::string_view node, std::chrono::milliseconds time);
   /// The peers whose data is being discarded. Any thread.
   std::vector<std::string> cut_peers() const;
+  /// A sentence for each peer that speaks another protocol, by its name. Any thread.
+  std::map<std::string, std::string> protocol_problems() const;
 
   void on_open(const wire::link_ptr& opened) override;
   void on_bytes(wire::link& from, std::span<const std::byte> bytes) override;
@@ -166,6 +166,10 @@ class cluster_shell final : public wire::link_events, public wire::time_planner 
   void open_crash_registry();
   void share_crashes(peer& p);
   void on_crash_gossip(peer& p, detail::crash_gossip news);
+  void on_other_protocol(peer& p);
+  void on_no_other_protocol(peer& p);
+  void publish_protocols(peer& p);
+  std::string conflict_with(const peer& p) const;
   /// Dials the optional peers that are expected to run, and reports those that do.
   void track_optional_peers(time_point at);
   /// Whether the link is cut. Once it has lost data, it stays so until it is closed.
@@ -204,6 +208,7 @@ class cluster_shell final : public wire::link_events, public wire::time_planner 
   std::optional<wire::reception> reception_;
   std::optional<detail::liveness> liveness_;
   std::optional<detail::optional_peers> optional_peers_;  ///< if the cluster has optional nodes
+  detail::protocol_conflicts protocols_;
   bool has_cut_links_ = false;
   time_point actors_time_{};
   bool parting_ = false;

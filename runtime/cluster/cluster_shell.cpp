@@ -58,11 +58,7 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   me.node = options_.node;
   me.incarnation = {incarnation_.high, incarnation_.low};
   me.digest = options_.digest;
-  me.features.emplace_back(wire::trace_feature);
-  me.features.emplace_back(clock_feature);
-  me.features.emplace_back(crash_feature);
-  me.features.emplace_back(wire::run_feature);
-  me.features.emplace_back(wire::kind_feature);
+  me.protocol = options_.protocol;
 
   wire::exchange_options exchange;
   exchange.node = options_.node;
@@ -96,6 +92,7 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
     names.push_back(e.name);
   }
   detail::require(own_, "the node is not a member of its cluster");
+  protocols_ = detail::protocol_conflicts{peers_.size()};
   open_crash_registry();
   actors_.emplace(home, directory_, std::move(exchange));
   for (const auto& p : peers_) {

@@ -220,9 +220,6 @@ class group_client final : public supervisor {
   std::string why_held() const {
     if (!found_.is_announced)
       return "no connected node runs a group at this path: see `coppice groups`";
-    if (found_.kind == group_kind::unknown)
-      return "its nodes run release 0.5 or earlier, which `cluster::group` cannot call: upgrade "
-             "one of them";
     return "this node is still waiting to hear from its peers";
   }
 

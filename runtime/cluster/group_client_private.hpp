@@ -19,7 +19,7 @@ namespace coppice::detail {
 
 /// How a group's messages are routed. Sent between nodes, so values may only be appended.
 enum class group_kind : std::uint8_t {
-  unknown,  ///< release 0.5 and earlier do not say
+  unknown,  ///< no peer has announced the group
   replicas,
   keyed,
   durable_keyed,

@@ -47,6 +47,9 @@ struct poll_due {};
 struct updates_due {};
 struct announcement_due {};
 struct drain_check_due {};
+struct giving_way_changed {
+  static constexpr auto priority = detail::never_shed;
+};
 struct store_reached {
   std::string id;
 };
@@ -66,7 +69,7 @@ class group_hosts::teller final
                    poll_due, leave_all, look_at_all, store_reached, detail::singleton_start,
                    detail::group_resized, detail::group_hold_changed, updates_due, drain_check_due,
                    detail::channel_opened, detail::group_wanted, detail::group_placed,
-                   announcement_due> {
+                   announcement_due, giving_way_changed> {
  public:
   teller(std::shared_ptr<others> all, detail::bypass_rules bypass)
       : others_(std::move(all)),
@@ -217,10 +220,9 @@ class group_hosts::teller final
   // ---- the node itself --------------------------------------------------------------------------
   void on(const detail::group_hold_changed& hold) {
     hold_ = hold.to;
-    if (groups_.empty()) return;
-    tell_groups();
-    tell_others();
+    publish_holds();
   }
+  void on(const giving_way_changed&) { publish_holds(); }
   void on(const leave_all& l, reply_slot<done> slot) {
     if (others_->leaving.exchange(l.leaving) != l.leaving) {
       ++registration_;
@@ -336,8 +338,7 @@ class group_hosts::teller final
     if (shared_keys_at_ && cell_->now() - *shared_keys_at_ >= lasts) shared_keys_at_.reset();
     const bool shares_keys = shared_keys_at_.has_value();
     context.may_have_two_owners = shares_keys || peers_.has_peer_that_shares_keys();
-    // A node of an earlier release would not take over the partitions that this one gives up.
-    const bool is_bypassed = probes_.rules().bypasses_self() && !peers_.has_peer_that_only_hashes();
+    const bool is_bypassed = probes_.rules().bypasses_self();
     const bool has_changed = std::exchange(bypasses_self_, is_bypassed) != is_bypassed;
     if (has_changed) update_bypassing_groups();
     return std::exchange(shares_keys_, shares_keys) != shares_keys || has_changed;
@@ -440,8 +441,17 @@ class group_hosts::teller final
     return others_->is_ready() && verdict_ != refused &&
            (verdict_ == admitted || !agreement_.is_cut_off());
   }
-  bool lacks_store(const hosted& g) const {
-    if (g.durable && hold_ != detail::group_hold::none) return true;
+  detail::group_hold hold_of(const hosted& g) const {
+    if (detail::context_of(*cell_).gives_way) return detail::group_hold::held_back;
+    return g.durable ? hold_ : detail::group_hold::none;
+  }
+  void publish_holds() {
+    if (groups_.empty()) return;
+    tell_groups();
+    tell_others();
+  }
+  bool is_withdrawn(const hosted& g) const {
+    if (hold_of(g) != detail::group_hold::none) return true;
     return (g.durable || g.singleton) && !has_store_;
   }
 
@@ -477,7 +487,7 @@ class group_hosts::teller final
   void report_missed_messages(const detail::peer_announcements::interruption& from) const {
     for (const auto& [path, g] : groups_) {
       if (g.channel && from.runs(path)) {
-        if (from.has_gap(path, g.registration)) g.channel->report_gap();
+        if (from.has_gap(g.registration)) g.channel->report_gap();
       } else if (tracks_missed_messages(g.who)) {
         detail_ref::get(g.who)->send(new detail::event_node<detail::messages_missed>({}));
       }
@@ -494,11 +504,10 @@ class group_hosts::teller final
 
   hosting own() const {
     hosting all{others_->self, {}, others_->leaving, ready_, agreement_.announcement()};
-    all.has_placements = true;
     all.shares_keys = shares_keys_;
     all.bypasses_self = bypasses_self_;
     for (const auto& [path, g] : groups_) {
-      if (g.copies > 0 && !lacks_store(g))
+      if (g.copies > 0 && !is_withdrawn(g))
         all.groups.push_back({path, g.copies, g.failures.rank(), g.queue, g.max_copies, g.kind});
       if (g.is_placed())
         all.placements.push_back({path, g.epoch, g.copies > 0, g.placed, g.declared_rank});
@@ -520,7 +529,6 @@ class group_hosts::teller final
       if (found == peers->end()) continue;
       const detail::channel_peers::peer& to = found->second;
       g.gaps = to.gaps->announce(to.feed && to.feed->depth() == 0);
-      g.reports_gaps = true;
       announced.emplace_back(to.gaps, g.gaps);
     }
     return announced;
@@ -580,17 +588,16 @@ class group_hosts::teller final
   detail::placement_view placement_of(const std::string& path, const hosted& g) const {
     detail::placement_view view{.members = peers_.members_of(path),
                                 .has_met_peers = g.has_met_peers,
-                                .has_earlier_release = peers_.has_peer_that_only_hashes(),
-                                .is_held_back = g.durable && hold_ == detail::group_hold::held_back,
+                                .is_held_back = hold_of(g) == detail::group_hold::held_back,
                                 .reach = detail::context_of(*cell_).reachable.count()};
     view.members.insert(
         view.members.begin(),
         {.name = others_->self,
          .epoch = g.epoch,
          .has_role = g.copies > 0,
-         .is_withdrawn = g.copies > 0 && lacks_store(g),
+         .is_withdrawn = g.copies > 0 && is_withdrawn(g),
          .is_drained = others_->leaving,
-         .is_ready = ready_ && (!g.durable || hold_ == detail::group_hold::none),
+         .is_ready = ready_ && hold_of(g) == detail::group_hold::none,
          .bypass = bypasses_self_ ? detail::bypass_level::durable : detail::bypass_level::none,
          .is_responding = true,
          .rank = g.failures.rank(),
@@ -620,7 +627,7 @@ class group_hosts::teller final
     const std::string path = group_path(g.who.path());
     if (g.is_placed()) places.members = members_of(g, path);
     places.wrong_store = agreement_.decision() == store_agreement::verdict::refused;
-    if (g.durable && !places.wrong_store) places.hold = hold_;
+    if (!g.durable || !places.wrong_store) places.hold = hold_of(g);
     places.drained = peers_.drained(path);
     for (const auto& to : peers_.routes_to(path, g.needs_ready_node())) {
       const others::node& peer = others_->nodes[to.peer];
@@ -731,6 +738,15 @@ group_hosts::~group_hosts() {
 }
 
 void group_hosts::starved() noexcept { others_->starved = true; }
+
+void group_hosts::give_way(bool on) {
+  if (detail::context_of(detail::core_of(home_)).gives_way.exchange(on) != on)
+    detail_ref::get(follower_)->send(new detail::event_node<giving_way_changed>({}));
+}
+
+bool group_hosts::gives_way() const noexcept {
+  return detail::context_of(detail::core_of(home_)).gives_way;
+}
 
 void group_hosts::on_network_time(std::chrono::steady_clock::time_point now) noexcept {
   others_->network_ran_at = others::in_ticks(now);

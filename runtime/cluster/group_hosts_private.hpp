@@ -58,13 +58,16 @@ class group_hosts {
   const ref<member_changed>& follower() const noexcept { return follower_; }
   /// This node was starved of CPU time: prefer other nodes for a short while.
   void starved() noexcept;
+  /// While `on`, this node serves no group; see `protocol_conflicts`.
+  void give_way(bool on);
+  bool gives_way() const noexcept;
   /// The thread that reads the links is running. `now` is by `cluster_options::now`.
   void on_network_time(std::chrono::steady_clock::time_point now) noexcept;
   /// Fills in whether that peer is bypassed.
   void describe_bypass(std::size_t peer, member& to) const noexcept;
   /// The node has reached the store with this identity; see `store_agreement`.
   void propose_store(std::string id);
-  /// The ids of the queues that this node or a running peer serves, and of an older peer's groups.
+  /// The ids of the queues that this node or a running peer serves.
   std::set<std::string> served_queues() const;
   /// The ids of all groups that this node or a running peer serves.
   std::set<std::string> served_groups() const;

@@ -21,11 +21,10 @@ struct hosted_group {
   std::string path;
   std::uint32_t copies = 0;
   std::uint64_t rank = 0;  ///< see `placement_member`
-  bool may_be_queue = true;  ///< an older node does not send it
+  bool is_queue = false;
   std::uint32_t max_copies = 0;  ///< that a pool can grow to
   detail::group_kind kind = detail::group_kind::unknown;
   std::uint64_t gaps = 0;  ///< of a channel, for the receiver; see `peer_gaps::announce`
-  bool reports_gaps = false;  ///< an older node's `gaps` is always 0
 
   bool operator==(const hosted_group&) const = default;
 };
@@ -55,7 +54,6 @@ struct hosting {
   detail::catalog_announcement catalog{};
   std::uint64_t build = 0;  ///< see `serving_builds`
   std::uint32_t stalled_shards = 0;  ///< see `shard_stalls`
-  bool has_placements = false;  ///< false up to release 0.7
   std::vector<group_placement> placements{};
   bool shares_keys = false;  ///< see `node_context::may_have_two_owners`
   bool bypasses_self = false;  ///< see `bypass_rules`

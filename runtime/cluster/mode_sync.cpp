@@ -144,10 +144,7 @@ class mode_sync::messenger final : public actor<member_changed, mode_update, sen
     if (!there) return schedule.finish(due->id, failed, cell_->now());
     ask(detail_ref::make<ref<mode_update>>(there->get()), std::move(update), mode_update_timeout)
         .then([this, &schedule, id = due->id](const result<mode_update_received>& reply) {
-          const auto how = reply                                   ? acknowledged
-                           : reply.error().code() == errc::stopped ? unsupported
-                                                                   : failed;
-          schedule.finish(id, how, cell_->now());
+          schedule.finish(id, reply ? acknowledged : failed, cell_->now());
         });
   }
 

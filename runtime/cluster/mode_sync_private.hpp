@@ -22,8 +22,7 @@ struct cluster_options;
 namespace detail {
 
 struct mode_update_received {};
-/// What a node tells a peer for its degraded modes. Fields may be appended. It is a request because
-/// a one-way event to a node of an earlier release would be a dead letter.
+/// What a node tells a peer for its degraded modes. Fields may be appended.
 struct mode_update {
   static constexpr std::string_view name = "coppice.modes";
   std::string node;

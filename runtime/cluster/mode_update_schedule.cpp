@@ -22,7 +22,7 @@ void mode_update_schedule::finish(std::uint64_t id, outcome how, tick now) {
   if (!peer_ || peer_->in_flight != id) return;
   peer_->in_flight = 0;
   if (how == outcome::acknowledged) peer_->acknowledged_version = peer_->sent_version;
-  else peer_->not_before = now + (how == outcome::unsupported ? unsupported_delay : retry_delay);
+  else peer_->not_before = now + retry_delay;
 }
 
 }  // namespace coppice::detail

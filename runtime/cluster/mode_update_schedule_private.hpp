@@ -15,10 +15,8 @@ namespace coppice::detail {
 class mode_update_schedule {
  public:
   static constexpr tick refresh_interval = 1'000, retry_delay = 500;
-  /// For a peer without the actor, which is a node of an earlier release.
-  static constexpr tick unsupported_delay = 30'000;
 
-  enum class outcome : std::uint8_t { acknowledged, failed, unsupported };
+  enum class outcome : std::uint8_t { acknowledged, failed };
   struct update {
     std::uint64_t id;
     bool with_overrides;

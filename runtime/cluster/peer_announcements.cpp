@@ -8,8 +8,6 @@ namespace coppice::detail {
 
 namespace {
 
-bool only_hashes(const hosting& said) { return !said.node.empty() && !said.has_placements; }
-
 /// Has no replicas if the node does not run the group.
 hosted_group announced_group(const hosting& said, const std::string& path) {
   const auto found = std::ranges::find(said.groups, path, &hosted_group::path);
@@ -29,17 +27,11 @@ bool peer_announcements::interruption::runs(const std::string& path) const {
   return announced_group(announced, path).copies > 0;
 }
 
-bool peer_announcements::interruption::has_gap(const std::string& path,
-                                               std::uint64_t registration) const {
-  return registration > known || (has_lost_reply && !announced_group(announced, path).reports_gaps);
-}
-
 bool peer_announcements::change::affects(const std::string& path, bool is_channel) const {
   return (has_returned && is_channel) || now.leaving != before.leaving ||
          now.ready != before.ready || now.stalled_shards != before.stalled_shards ||
          now.bypasses_self != before.bypasses_self ||
          announced_group(now, path) != announced_group(before, path) ||
-         only_hashes(now) != only_hashes(before) ||
          announced_placement(now, path) != announced_placement(before, path);
 }
 
@@ -73,7 +65,7 @@ std::optional<peer_announcements::interruption> peer_announcements::on_status(
   p.confirmed.reset();
   hosting last = std::exchange(p.said, {});
   if (!was_reachable) return std::nullopt;
-  return interruption{std::move(last), 0, p.has_lost_reply};
+  return interruption{std::move(last)};
 }
 
 peer_announcements::change peer_announcements::on_announcement(std::size_t from, hosting now) {
@@ -90,10 +82,9 @@ std::optional<peer_announcements::interruption> peer_announcements::on_reply(
   const std::optional<confirmation> before = std::exchange(p.confirmed, now);
   const bool had_lost_reply = std::exchange(p.has_lost_reply, false);
   p.announces = reply.announces;
-  if (!before || before->session != session || reply.was_unknown)
-    return interruption{p.said, 0, had_lost_reply};
+  if (!before || before->session != session || reply.was_unknown) return interruption{p.said};
   if (*before == now && !had_lost_reply) return std::nullopt;
-  return interruption{p.said, before->registration, had_lost_reply};
+  return interruption{p.said, before->registration};
 }
 
 void peer_announcements::reset_drain() {
@@ -194,10 +185,6 @@ std::vector<placement_member> peer_announcements::members_of(const std::string& 
   return all;
 }
 
-bool peer_announcements::has_peer_that_only_hashes() const {
-  return std::ranges::any_of(peers_, only_hashes, &peer::said);
-}
-
 std::uint32_t peer_announcements::drained(const std::string& path) const {
   return static_cast<std::uint32_t>(std::ranges::count_if(peers_, [&](const peer& p) {
     return p.said.leaving && announced_group(p.said, path).copies > 0;
@@ -247,7 +234,7 @@ peer_announcements::served_ids peer_announcements::served() const {
   served_ids all;
   for (const peer& p : peers_)
     for (const hosted_group& g : p.said.groups)
-      if (g.kind != group_kind::channel) all.add(g.path, g.may_be_queue);
+      if (g.kind != group_kind::channel) all.add(g.path, g.is_queue);
   return all;
 }
 

@@ -27,11 +27,10 @@ class peer_announcements {
     /// Whether the peer has this group. One without a channel forwards none of its events.
     bool runs(const std::string& path) const;
     /// For a channel that the peer runs, and that this node has announced from `registration` on.
-    bool has_gap(const std::string& path, std::uint64_t registration) const;
+    bool has_gap(std::uint64_t registration) const { return registration > known; }
 
     hosting announced;
     std::uint64_t known = 0;  ///< the registration up to which it has sent without interruption
-    bool has_lost_reply = false;
   };
   /// Two consecutive announcements of a peer. Valid until the next event.
   struct change {
@@ -108,8 +107,6 @@ class peer_announcements {
   std::vector<route> routes_to(const std::string& path, bool needs_ready) const;
   /// The peers that run or call the group.
   std::vector<placement_member> members_of(const std::string& path) const;
-  /// Such a peer does not announce which groups it calls.
-  bool has_peer_that_only_hashes() const;
   std::uint32_t stalled_shards(std::size_t of) const { return peers_[of].said.stalled_shards; }
   /// The number of peers that have the group, but are drained.
   std::uint32_t drained(const std::string& path) const;

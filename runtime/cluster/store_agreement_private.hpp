@@ -12,7 +12,7 @@ namespace coppice {
 
 /// What a node tells its peers about the cluster's store. Fields may be appended.
 struct store_announcement {
-  std::string id{};  ///< empty: the node has reached no store, or is of an older release
+  std::string id{};  ///< empty: the node has reached no store
   std::uint64_t since = 0;  ///< when a node first reached that store; microseconds since 1970
   bool established = false;  ///< some node has served from it; otherwise it is only proposed
   bool reachable = false;  ///< the sender uses that store, and it answers

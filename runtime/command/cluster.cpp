@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/base/older_errors_private.hpp>
 #include <coppice/runtime/command/cluster.hpp>
 #include <coppice/runtime/config/formats.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
@@ -130,17 +129,6 @@ result<std::string> answer_of(const cluster_config& config, const node_config& n
   return std::move(got->body);
 }
 
-/// The 404 of an existing route may quote the request, but has no hint.
-bool lacks_route(const http::response& answer) {
-  boost::system::error_code failed;
-  const auto body = boost::json::parse(answer.body, failed);
-  if (answer.status != 404 || !body.is_object() || !body.get_object().contains("hint"))
-    return false;
-  const auto* const what = body.get_object().if_contains("error");
-  return what && what->is_string() &&
-         detail::older_errors::says_unknown_route(std::string{what->get_string()});
-}
-
 std::string refusal_in(const http::response& answer) {
   boost::system::error_code failed;
   const auto body = boost::json::parse(answer.body, failed);
@@ -150,8 +138,6 @@ std::string refusal_in(const http::response& answer) {
       return value && value->is_string() ? std::string{value->get_string()} : std::string{};
     };
     const std::string what = text("error"), hint = text("hint");
-    if (lacks_route(answer))
-      return what + " on this node, which runs an earlier release; upgrade it";
     if (!what.empty()) return hint.empty() ? what : what + "; " + hint;
   }
   return "answered with status " + std::to_string(answer.status);

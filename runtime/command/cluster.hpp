@@ -48,9 +48,6 @@ result<std::string> answer_of(const cluster_config& config, const node_config& n
                               const std::string& path,
                               std::chrono::milliseconds timeout = std::chrono::seconds{2});
 
-/// Whether the node does not have the requested route, because it runs an earlier release.
-bool lacks_route(const http::response& answer);
-
 /// A node's answer that is no 200 or 202: its error, in words.
 std::string refusal_in(const http::response& answer);
 

@@ -5,39 +5,16 @@
 
 namespace coppice::command {
 
-namespace {
-
-bool is_host_for_peers(const std::string& node, const std::string& path,
-                       const std::vector<node_groups>& peers) {
-  bool is_known = false;
-  for (const node_groups& peer : peers)
-    for (const http::group_row& group : peer.report.groups) {
-      if (peer.name == node || group.path != path) continue;
-      if (std::ranges::count(group.places, node, &http::group_row::place::node) > 0) return true;
-      is_known = true;
-    }
-  return !is_known;
-}
-
-}  // namespace
-
 bool belongs_to_other_group(const http::group_row& group, const http::group_report& all) {
   return std::ranges::any_of(all.groups, [&group](const http::group_row& owner) {
     return group.path == owner.path + ".feed" || group.path.starts_with(owner.path + ".inbox/");
   });
 }
 
-bool is_hosting_unknown(const http::group_row& group) {
-  return !group.is_hosted.has_value() && group.copies == 0;
-}
-
-std::set<std::string> paths_hosted_by(const node_groups& node,
-                                      const std::vector<node_groups>& peers) {
+std::set<std::string> paths_hosted_by(const node_groups& node) {
   std::set<std::string> paths;
   for (const http::group_row& group : node.report.groups)
-    if (is_hosting_unknown(group) ? is_host_for_peers(node.name, group.path, peers)
-                                  : group.is_hosted.value_or(true))
-      paths.insert(group.path);
+    if (group.is_hosted) paths.insert(group.path);
   return paths;
 }
 

@@ -7,22 +7,14 @@
 #include <string>
 #include <vector>
 
-/// Which groups a node hosts, according to its report and those of its peers. Pure.
+/// Which groups a node hosts, according to its report. Pure.
 namespace coppice::command {
 
 /// Whether the group is an inbox, which runs wherever its group does although peers may not have
 /// added theirs yet, or a topic's feed, which serves only its own node.
 bool belongs_to_other_group(const http::group_row& group, const http::group_report& all);
 
-/// Whether the row alone cannot tell if its node hosts the group. A node of release 0.7 or earlier
-/// reports no `copies` of a keyed group without active actors, or of a singleton that runs
-/// elsewhere.
-bool is_hosting_unknown(const http::group_row& group);
-
-/// Where `is_hosting_unknown`, the `peers` decide. The node counts as a host if none of them has
-/// the group.
-std::set<std::string> paths_hosted_by(const node_groups& node,
-                                      const std::vector<node_groups>& peers);
+std::set<std::string> paths_hosted_by(const node_groups& node);
 
 /// Those of the `hosted` groups that no node would serve without this one and those in `leaving`,
 /// as a list for an operator. Empty if there are none.

@@ -23,24 +23,17 @@ std::optional<std::string> cluster_named_in(const result<http::response>& answer
 
 }  // namespace
 
-result<http::response> node_call::checked(const sender& send, bool needs_name) const {
+result<http::response> node_call::checked(const sender& send) const {
   http::client_session session;
   if (tls) return send(session);
-  http::call question{.address = address, .path = "/health/identity", .deadline = deadline};
+  const http::call question{.address = address, .path = "/health/identity", .deadline = deadline};
   auto answer = session.get_and_keep_open(question);
   if (!answer) return answer;
-  auto name = cluster_named_in(answer);
-  if (!name) {
-    // Every release has this route, but it needs the token and visits the whole supervision tree.
-    question.path = "/api/members";
-    question.token = token;
-    answer = session.get_and_keep_open(question);
-    name = cluster_named_in(answer);
-  }
+  const auto name = cluster_named_in(answer);
   if (name && *name != cluster_) return other_cluster_error(address, *name, cluster_);
-  if (name || !needs_name) return question.path == path ? answer : send(session);
+  if (name) return send(session);
   // Callers would take a success or a 404 for the outcome of their own request.
-  if (!answer || (answer->status >= 400 && answer->status != 404)) return answer;
+  if (answer->status >= 400 && answer->status != 404) return answer;
   return error{errc::failed, address +
                                  ": the response is not from a Coppice node, because it names no "
                                  "cluster; check the node's `http` address"};
@@ -57,10 +50,6 @@ result<http::response> node_call::post(std::string_view json) const {
 result<http::response> node_call::follow(
     const std::function<bool(std::string_view)>& on_line) const {
   return checked([&](http::client_session& session) { return session.follow(*this, on_line); });
-}
-
-result<http::response> node_call::probe() const {
-  return checked([this](http::client_session& session) { return session.get(*this); }, false);
 }
 
 error other_cluster_error(const std::string& address, const std::string& found,

@@ -35,13 +35,9 @@ class node_call : private http::call {
   result<http::response> post(std::string_view json) const;
   result<http::response> follow(const std::function<bool(std::string_view)>& on_line) const;
 
-  /// As `get`, for a health route. A node of release 0.6 or earlier does not name its cluster while
-  /// it is busy, or without its token. That must not fail a probe, which is then sent anyway.
-  result<http::response> probe() const;
-
  private:
   using sender = std::function<result<http::response>(http::client_session&)>;
-  result<http::response> checked(const sender& send, bool needs_name = true) const;
+  result<http::response> checked(const sender& send) const;
 
   std::string cluster_;
 };

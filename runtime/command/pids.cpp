@@ -229,16 +229,6 @@ std::string pid_file::state() const {
   return {std::istreambuf_iterator<char>{file}, {}};
 }
 
-bool pid_file::taken_after_change_of(const std::string& file) const {
-  struct statx fifo {};
-  struct statx other {};
-  return ::statx(AT_FDCWD, wishes_path_.c_str(), 0, STATX_BTIME, &fifo) == 0 &&
-         (fifo.stx_mask & STATX_BTIME) != 0 &&
-         ::statx(AT_FDCWD, file.c_str(), 0, STATX_CTIME, &other) == 0 &&
-         std::pair{other.stx_ctime.tv_sec, other.stx_ctime.tv_nsec} <
-             std::pair{fifo.stx_btime.tv_sec, fifo.stx_btime.tv_nsec};
-}
-
 void pid_file::touch() const {
   for (const std::string& name : {path_, wishes_path_, path_ + ".lock", path_ + ".state"})
     ::utimensat(AT_FDCWD, name.c_str(), nullptr, 0);

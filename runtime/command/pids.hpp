@@ -86,8 +86,6 @@ class pid_file {
   std::string state() const;
   /// Whether an `up` is running.
   bool is_taken() const { return tell("\n"); }
-  /// Whether `file` is known to be unchanged since the running `up` started.
-  bool taken_after_change_of(const std::string& file) const;
 
  private:
   bool tell(const std::string& line) const;

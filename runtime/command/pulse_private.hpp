@@ -21,7 +21,7 @@ class pulse {
   /// A slow disk may keep the store process busy for seconds.
   static constexpr std::chrono::milliseconds timeout{10'000};
   /// A thread of the store process that never waits for the disk sends this to `up` twice per
-  /// `poll_interval`. An `up` of an earlier release ignores it.
+  /// `poll_interval`.
   static constexpr int heartbeat_signal = SIGURG;
   static constexpr std::chrono::milliseconds heartbeat_timeout{2'000};
   /// The same for a process that is not merely waiting for a processor, memory or the disk.
@@ -55,7 +55,7 @@ class pulse {
   store::framed_connection connection_;
   time_point last_poll_{};
   std::chrono::steady_clock::duration silent_{};
-  /// Empty: the process has sent none, as one of an earlier release does.
+  /// Empty: the process has sent none yet.
   std::optional<std::chrono::steady_clock::duration> since_heartbeat_;
 };
 

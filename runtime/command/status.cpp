@@ -90,11 +90,9 @@ std::string different_builds(const std::vector<node_row>& rows, const node_row& 
   std::string list;
   bool differs = false;
   for (const node_row& r : rows) {
-    if (of.build.empty() || !r.trouble.empty() || (!r.build.empty() && r.service != of.service))
-      continue;
+    if (of.build.empty() || !r.trouble.empty() || r.service != of.service) continue;
     differs = differs || r.build != of.build;
-    list += (list.empty() ? "" : ", ") + r.name + ' ' +
-            (r.build.empty() ? "of an earlier release" : r.build.substr(0, incarnation_shown));
+    list += (list.empty() ? "" : ", ") + r.name + ' ' + r.build.substr(0, incarnation_shown);
   }
   return differs ? "the nodes run different builds: " + list : "";
 }
@@ -184,12 +182,23 @@ bool is_seen_as(const std::vector<node_row>& all, const std::string& name,
   return false;
 }
 
+result<void> check_protocols(const std::vector<node_row>& all) {
+  for (const node_row& row : all)
+    if (row.protocol != detail::protocol_version)
+      return error{errc::failed,
+                   detail::protocol_difference("node " + row.name, row.protocol, "this command") +
+                       "; " + detail::full_stop_advice};
+  return {};
+}
+
 result<node_row> read_members(std::string_view text) {
   try {
     const json::value body = json::parse(text);
     const auto as_text = [](const json::value& v) { return std::string{v.as_string()}; };
     node_row row;
     row.name = as_text(body.at("node"));
+    const auto* const protocol = body.as_object().if_contains("protocol");
+    row.protocol = protocol ? protocol->to_number<std::uint32_t>() : 1;
     row.ready = body.at("ready").as_bool();
     for (const auto& reason : body.at("reasons").as_array()) row.reasons.push_back(as_text(reason));
     if (const auto* const flag = body.as_object().if_contains("stopping"))
@@ -207,11 +216,7 @@ result<node_row> read_members(std::string_view text) {
         row.bypassed.push_back(row.opinions.back().first);
       const auto* life = member.as_object().if_contains("incarnation");
       row.lives.push_back(life ? as_text(*life) : std::string{});
-      if (const auto* roles = member.as_object().if_contains("roles");
-          roles && row.opinions.back().first == row.name)
-        row.roles = json::value_to<std::vector<std::string>>(*roles);
     }
-    // An older node does not tell.
     for (const auto& [name, into] : {std::pair{"missing", &row.missing},
                                      {"degraded", &row.degraded},
                                      {"warnings", &row.warnings},
@@ -311,8 +316,7 @@ std::string status_table(const std::vector<node_row>& rows) {
     for (const std::string& outage : r.degraded) out += "  " + outage + '\n';
     for (const std::string& peer : r.cut_from.value_or(std::vector<std::string>{}))
       out += "  an injected fault discards everything from " + peer + '\n';
-    if (r.modes)
-      for (const std::string& line : mode_status_lines(*r.modes)) out += "  " + line + '\n';
+    for (const std::string& line : mode_status_lines(r.modes)) out += "  " + line + '\n';
   }
   const auto insight = [](const node_row& r) {  // one node may be cut off from the members
     return r.store_members.empty() ? 0 : r.store_state == "unreachable" ? 1 : 2;
@@ -320,6 +324,7 @@ std::string status_table(const std::vector<node_row>& rows) {
   if (!rows.empty()) out += std::ranges::max_element(rows, {}, insight)->store_members;
   out += store_shard_lines(rows);
   std::set<std::string> warnings;
+  if (const auto same = check_protocols(rows); !same) warnings.insert(sentence(same.error()));
   for (const node_row& r : rows) {
     warnings.insert(r.warnings.begin(), r.warnings.end());
     if (std::string text = different_builds(rows, r); !text.empty())

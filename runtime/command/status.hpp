@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/protocol_private.hpp>
 #include <coppice/runtime/command/cluster.hpp>
 #include <coppice/runtime/http/api.hpp>
 
@@ -30,27 +31,27 @@ struct node_row {
   std::vector<std::string> lives{};  ///< the incarnations that `opinions` are about
   std::vector<std::string> degraded{};  ///< outages that leave it ready
   std::vector<std::string> warnings{};
-  /// See `http::dependency_row`. Empty for a node that needs no store, or of an older release.
+  /// See `http::dependency_row`. Empty for a node that needs no store.
   std::string store_location{}, store_state{}, store_reason{}, store_identity{};
-  std::string program{}, config_digest{};  ///< see `launch_digest`; empty from an older release
-  std::optional<http::mode_report> modes{};  ///< none from an older release
+  std::string program{}, config_digest{};  ///< see `launch_digest`
+  http::mode_report modes{};
   std::optional<std::vector<std::string>> cut_from{};  ///< none: it does not allow faults
   bool optional = false;  ///< see `node_config::is_optional`
   bool absent = false;  ///< it is optional, and no process is known to run as it
-  std::string service{}, build{};  ///< see `http::node_status`; empty from an older release
+  std::string service{}, build{};  ///< see `http::node_status`
   std::vector<std::string> unreadable{}, incidents{};
   bool has_problems = false;
   std::string store_members{};  ///< a line for each
-  std::vector<http::recent_failure_row> failures{};  ///< empty from an older release
+  std::vector<http::recent_failure_row> failures{};
   std::vector<http::dependency_row> shards{};  ///< by number; empty: the store has none
-  std::optional<bool> stopping{}, held_back{};  ///< none from an older release
+  bool stopping = false, held_back = false;
   std::uint64_t store_commits = 0;  ///< see `http::dependency_row::commits`
   std::string store_writer{};
   bool has_no_launcher = false;  ///< it is optional, and nothing would start it again
   std::size_t quarantined_groups = 0;  ///< so many lines of `degraded` are about the quarantine
   std::vector<std::string> bypassed{};  ///< the peers that it routes around
   bool is_foreign = false;  ///< another cluster answers at its address, as `trouble` says
-  std::vector<std::string> roles{};  ///< with which it was started
+  std::uint32_t protocol = detail::protocol_version;
 
   /// Whether a rolling restart neither touches it nor waits for it.
   bool is_skipped() const noexcept { return absent || has_no_launcher; }
@@ -59,6 +60,9 @@ struct node_row {
 /// Whether any of these nodes has that opinion of the named one.
 bool is_seen_as(const std::vector<node_row>& all, const std::string& name,
                 std::string_view opinion);
+
+/// Fails if any of these nodes speaks another protocol than this command.
+result<void> check_protocols(const std::vector<node_row>& all);
 
 /// Reads what /api/members answers. The error: it is something else.
 result<node_row> read_members(std::string_view json);

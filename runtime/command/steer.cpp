@@ -98,35 +98,15 @@ std::set<std::string> other_hosts(const node_groups& of) {
   return names;
 }
 
-namespace {
-
-/// Only a node of an earlier release needs its peers to tell which groups it hosts.
-std::set<std::string> ask_what_it_hosts(const cluster_config& config, const node_groups& of) {
-  std::set<std::string> peers;
-  for (const http::group_row& group : of.report.groups) {
-    if (!is_hosting_unknown(group) || belongs_to_other_group(group, of.report)) continue;
-    for (const http::group_row::place& place : group.places) peers.insert(place.node);
-    if (!group.places.empty()) continue;
-    for (const node_config& node : config.nodes)
-      if (node.name != of.name) peers.insert(node.name);
-  }
-  return paths_hosted_by(of, groups_of(config, peers));
-}
-
-}  // namespace
-
-result<hosting_node> await_peer_groups(const cluster_config& config, const node_config& node,
-                                       const std::set<std::string>& leaving) {
+result<node_groups> await_peer_groups(const cluster_config& config, const node_config& node,
+                                      const std::set<std::string>& leaving) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{5};
-  const auto first = groups_of(config, node);
-  if (!first) return first.error();
-  hosting_node now{*first, ask_what_it_hosts(config, *first)};
-  while (!now.groups.report.draining && !only_here(now.groups, now.hosted, leaving).empty() &&
+  auto now = groups_of(config, node);
+  while (now && !now->report.draining && !only_here(*now, paths_hosted_by(*now), leaving).empty() &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds{100});
     // Callers remove a node that does not answer, so a failed poll keeps the last report.
-    if (const auto newer = groups_of(config, node))
-      now = {*newer, ask_what_it_hosts(config, *newer)};
+    if (auto newer = groups_of(config, node)) now = std::move(newer);
   }
   return now;
 }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
-#include <coppice/runtime/base/older_errors_private.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
 
@@ -15,10 +14,8 @@ namespace {
 
 int undrain(const cluster_config& config, const node_config& node, const terminal& to) {
   // The API accepts the request during a shutdown too, and peers would route to the node again.
-  if (const auto row = row_of(config, node))
-    for (const std::string& reason : row->reasons)
-      if (row->stopping.value_or(detail::older_errors::says_stopping(reason)))
-        return failed(to, node.name, "is stopping, and cannot be undrained");
+  if (const auto row = row_of(config, node); row && row->stopping)
+    return failed(to, node.name, "is stopping, and cannot be undrained");
   return post(config, node, "/api/undrain", "node", node.name, "receives requests again", to);
 }
 
@@ -57,8 +54,8 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
   if (!last_too) {
     const auto now = await_peer_groups(config, *node);
     if (!now) return failed(to, name, sentence(now.error()) + how_to_start(now.error()));
-    if (!now->groups.report.draining) hosted = now->hosted;
-    if (const std::string paths = only_here(now->groups, hosted); !paths.empty())
+    if (!now->report.draining) hosted = paths_hosted_by(*now);
+    if (const std::string paths = only_here(*now, hosted); !paths.empty())
       return failed(to, name,
                     "is the last node that serves " + paths +
                         ": start another node for them first, or confirm with --yes");

@@ -31,14 +31,10 @@ std::vector<node_groups> groups_of(const cluster_config& config,
 /// The peers that host any of the node's groups.
 std::set<std::string> other_hosts(const node_groups& of);
 
-struct hosting_node {
-  node_groups groups;
-  std::set<std::string> hosted;  ///< see `paths_hosted_by`
-};
 /// Like `groups_of`, but polls for up to five seconds while `only_here` names a group: a node
 /// learns of its peers' groups only after it has connected to them.
-result<hosting_node> await_peer_groups(const cluster_config& config, const node_config& node,
-                                       const std::set<std::string>& leaving = {});
+result<node_groups> await_peer_groups(const cluster_config& config, const node_config& node,
+                                      const std::set<std::string>& leaving = {});
 
 /// Explains how to start a node that no local `up` manages.
 std::string start_elsewhere(const std::string& node, bool up_is_running);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/base/exit_codes_private.hpp>
-#include <coppice/runtime/base/older_errors_private.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/command/up_client.hpp>
@@ -47,8 +46,7 @@ result<bool> stop_and_wait(const node_config& node, up_client& up) {
     std::this_thread::sleep_for(std::chrono::milliseconds{20});
   }
   const std::string end = up.process_of(node.name).last_end;
-  const bool is_clean =
-      up.process_of(node.name).is_clean_end.value_or(detail::older_errors::says_clean_exit(end));
+  const bool is_clean = up.process_of(node.name).is_clean_end;
   if (!was_running || !up.is_running() || is_clean) return was_running;
   return error{errc::failed,
                "has not stopped cleanly: " + end + " (see the output of `coppice up`)"};
@@ -82,6 +80,8 @@ int scale(const cluster_config& config, const std::string& config_path, const st
     return failed(to, range,
                   "no `coppice up` runs this cluster here. Elsewhere, start and stop the range's "
                   "nodes with the service manager, for example with `kubectl scale`");
+  if (const auto checked = up.check_protocol(); !checked)
+    return failed(to, range, sentence(checked.error()));
   auto begun = std::chrono::steady_clock::now();
   const auto report = [&](const std::string& node, const char* outcome) {
     const auto took = std::chrono::steady_clock::now() - begun;
@@ -103,7 +103,8 @@ int scale(const cluster_config& config, const std::string& config_path, const st
     if (!up.process_of(node.name).kept) continue;
     if (!last_too) {
       const auto now = await_peer_groups(config, node);
-      if (const std::string paths = now ? only_here(now->groups, now->hosted) : ""; !paths.empty())
+      if (const std::string paths = now ? only_here(*now, paths_hosted_by(*now)) : "";
+          !paths.empty())
         return failed(to, node.name,
                       "is the last node that serves " + paths + ": confirm with --yes");
     }

@@ -37,18 +37,15 @@ result<std::string> await_started(const cluster_config& config, const node_confi
     up.refresh();
     if (!up.is_running()) return error{errc::failed, "`coppice up` has exited; see its output"};
     const process_state process = up.process_of(node.name);
-    if (up.is_legacy() ? !process.kept : process.start_requests == before.start_requests) {
+    if (process.start_requests == before.start_requests) {
       if (now - begin < accept_within) continue;
-      return error{errc::failed,
-                   up.is_legacy() ? "`coppice up` has not started it. It is of an older release, "
-                                    "which runs only the nodes that it was started with"
-                                  : "`coppice up` has not started it; see its output"};
+      return error{errc::failed, "`coppice up` has not started it; see its output"};
     }
     if (const std::string why = start_failure(before, process); !why.empty())
       return error{errc::failed, "failed to start: " + why};
     const bool runs = process.running && !process.stopping;
     if (std::exchange(starts, process.starts) != process.starts || !runs) running_since = now;
-    const bool ran_before = !up.is_legacy() && process.starts == before.starts;
+    const bool ran_before = process.starts == before.starts;
     const auto entry = up.running_entry(node.name);  // its API may have moved in the file
     const bool has_api = entry && !entry->http.empty();
     std::string missing = runs ? "" : "its process is not running";
@@ -63,18 +60,15 @@ result<std::string> await_started(const cluster_config& config, const node_confi
 
 result<void> check_startable(const cluster_config& config, const std::string& config_path,
                              const node_config& node, const up_client& up) {
+  if (auto checked = up.check_protocol(); !checked) return checked;
   const cluster_survey survey = up.survey();
   if (auto checked = check_can_join(config, survey, node.name); !checked) return checked;
   if (!up.manages(node)) return error{errc::failed, start_elsewhere(node.name, up.is_running())};
   for (const node_row& row : survey.rows)
     if (row.name == node.name && row.trouble.empty() && !survey.kept.contains(node.name))
       return error{errc::failed, "is already running, but not under this `coppice up`"};
-  if (auto checked = check_store(config, config_path, survey.rows, up.running_store()); !checked)
-    return checked;
-  // The command line that an older `up` uses is visible only once the process runs.
-  if (!up.is_legacy())
-    if (auto checked = up.check_start(node); !checked) return checked;
-  return {};
+  if (auto checked = check_store(config, config_path, survey.rows); !checked) return checked;
+  return up.check_start(node);
 }
 
 }  // namespace
@@ -105,11 +99,10 @@ int start(const cluster_config& config, const std::string& config_path, const st
   const auto outcome = await_started(config, *node, up, before);
   if (!outcome) return failed(to, name, sentence(outcome.error()));
   if (!up.is_current(*node))
-    return failed(
-        to, name,
-        *outcome + ", but with an earlier version of the cluster file: " +
-            (up.is_legacy() ? "`coppice up` is of an older release; stop it and start it again"
-                            : "run `coppice restart " + name + '`'));
+    return failed(to, name,
+                  *outcome +
+                      ", but with an earlier version of the cluster file: run `coppice restart " +
+                      name + '`');
   to.out << name << ": " << *outcome << '\n';
   return 0;
 }

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <future>
 #include <map>
 #include <utility>
@@ -82,19 +81,26 @@ up_client::up_client(const cluster_config& file, const std::string& config_path)
 void up_client::refresh() {
   state_.nodes.clear();
   state_.store.reset();
-  running_ = legacy_ = false;
+  running_ = has_state_ = false;
   if (!pids_) return;
   // A killed `up` leaves its state behind.
   if (auto state = read_up_state(pids_->state());
       state && identify(state->up.number) == state->up) {
     state_ = std::move(*state);
-    running_ = true;
+    running_ = has_state_ = true;
     return;
   }
-  if (!pids_->is_taken()) return;
-  running_ = legacy_ = true;
-  for (const auto& [name, id] : pids_->all())
-    state_.nodes[name] = {.kept = true, .running = identify(id.number) == id};
+  running_ = pids_->is_taken();
+}
+
+result<void> up_client::check_protocol() const {
+  if (!running_ || (has_state_ && state_.protocol == detail::protocol_version)) return {};
+  return error{
+      errc::failed,
+      (has_state_ ? detail::protocol_difference("the running `coppice up`", state_.protocol,
+                                                "this command")
+                  : "the running `coppice up` is still starting, or speaks another protocol") +
+          "; to change the release, stop `coppice up` with all its nodes, and start it again"};
 }
 
 process_state up_client::process_of(const std::string& node) const {
@@ -114,13 +120,6 @@ bool up_client::manages(const node_config& node) const {
 }
 
 result<void> up_client::check_start(const node_config& node) const {
-  if (legacy_) {
-    if (is_current(node)) return {};
-    return error{errc::failed,
-                 "the running `coppice up` is of an older release, which cannot start " +
-                     node.name +
-                     " as the cluster file describes it now: stop `coppice up` and start it again"};
-  }
   if (!selects(state_.context, node))
     return error{errc::failed, "the new address of " + node.name +
                                    " is not on this machine: run `coppice stop " + node.name +
@@ -140,32 +139,13 @@ result<void> up_client::check_start(const node_config& node) const {
 
 bool up_client::is_current(const node_config& node) const {
   const std::string& path = state_.context.config_path;
-  if (legacy_) return (pids_ && pids_->taken_after_change_of(path)) || legacy_command_matches(node);
   const auto now = read_config(path);  // with relative paths resolved as `up` resolves them
   return now && running_config(node.name) == *now;
 }
 
-bool up_client::legacy_command_matches(const node_config& node) const {
-  if (!pids_) return false;
-  const auto running = pids_->read();
-  const auto found = running.find(node.name);
-  const auto wanted = processes_of({node}, {.config_path = state_.context.config_path});
-  if (found == running.end() || !wanted) return false;
-  const up_process& process = wanted->front();
-  const std::string proc = "/proc/" + std::to_string(found->second.number);
-  std::vector<std::string> expected{process.program}, actual;
-  expected.insert(expected.end(), process.arguments.begin(), process.arguments.end());
-  std::ifstream words{proc + "/cmdline"};
-  for (std::string word; std::getline(words, word, '\0');) actual.push_back(word);
-  std::error_code ignored;
-  return actual == expected &&
-         (process.folder.empty() ||
-          std::filesystem::equivalent(process.folder, proc + "/cwd", ignored));
-}
-
 std::optional<cluster_config> up_client::running_config(const std::string& node) const {
   const process_state process = process_of(node);
-  if (legacy_ || !process.kept) return std::nullopt;
+  if (!process.kept) return std::nullopt;
   auto config = parse_in(state_.context, process.config_text);
   return config ? std::optional{std::move(*config)} : std::nullopt;
 }
@@ -173,12 +153,6 @@ std::optional<cluster_config> up_client::running_config(const std::string& node)
 result<node_config> up_client::running_entry(const std::string& node) const {
   const auto config = running_config(node);
   return node_named(config ? *config : file_, node);
-}
-
-std::optional<store_config> up_client::running_store() const {
-  for (const auto& entry : state_.nodes)
-    if (auto config = running_config(entry.first)) return std::move(config->store);
-  return std::nullopt;
 }
 
 cluster_survey up_client::survey() const {
@@ -219,7 +193,7 @@ cluster_survey up_client::survey() const {
     // A raised `min` can require a node that was scaled in.
     const bool is_new = !state_.nodes.contains(row.name) ||
                         (!process_of(row.name).kept && is_seen_as(all.rows, row.name, "absent"));
-    if (!legacy_ && !row.optional && is_new && manages(nodes[i])) all.unstarted.insert(row.name);
+    if (!row.optional && is_new && manages(nodes[i])) all.unstarted.insert(row.name);
   }
   for (const auto& [name, process] : state_.nodes)
     if (process.kept) all.kept.insert(name);

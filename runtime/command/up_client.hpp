@@ -11,7 +11,7 @@
 namespace coppice::command {
 
 /// The `coppice up` that runs a cluster file on this machine, as another command sees it. There may
-/// be none, or one of an older release, which publishes only pids and never reads the file again.
+/// be none.
 class up_client {
  public:
   /// `file` must outlive the client.
@@ -20,7 +20,8 @@ class up_client {
   /// Reads the state of `up` again. Queries answer from the last reading.
   void refresh();
   bool is_running() const noexcept { return running_; }
-  bool is_legacy() const noexcept { return legacy_; }
+  /// Fails if a running `up` speaks another protocol, or has published no state.
+  result<void> check_protocol() const;
   const process_states& processes() const noexcept { return state_.nodes; }
   const up_context& context() const noexcept { return state_.context; }
   process_state process_of(const std::string& node) const;
@@ -38,8 +39,6 @@ class up_client {
   bool is_current(const node_config& node) const;
   /// The entry that the node was started with, which says where its API is. Defaults to the file's.
   result<node_config> running_entry(const std::string& node) const;
-  /// The [store] that the nodes were started with; empty if `up` does not say.
-  std::optional<store_config> running_store() const;
   /// Has a row for each node of the file. Queries them in parallel, except optional nodes that
   /// their peers report as absent.
   cluster_survey survey() const;
@@ -53,13 +52,12 @@ class up_client {
 
  private:
   std::optional<cluster_config> running_config(const std::string& node) const;
-  bool legacy_command_matches(const node_config& node) const;
 
   const cluster_config& file_;
   std::optional<pid_file> pids_;
   up_state state_;
   bool running_ = false;
-  bool legacy_ = false;
+  bool has_state_ = false;
 };
 
 /// The file without the optional nodes that neither run nor were lost, for the commands that query

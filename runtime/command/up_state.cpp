@@ -24,11 +24,12 @@ std::string write_up_state(const up_state& state) {
                                {"last_end", node.last_end},
                                {"file", file - files.begin()}};
     if (node.can_revert) nodes[name].as_object()["can_revert"] = true;
-    if (node.is_clean_end) nodes[name].as_object()["clean_end"] = *node.is_clean_end;
+    if (node.is_clean_end) nodes[name].as_object()["clean_end"] = true;
   }
   const up_context& context = state.context;
   json::object body{{"pid", state.up.number},
                     {"started", state.up.started},
+                    {"protocol", state.protocol},
                     {"config_path", context.config_path},
                     {"selection", json::array(context.selection.begin(), context.selection.end())},
                     {"search_path", context.search_path},
@@ -50,6 +51,8 @@ std::optional<up_state> read_up_state(std::string_view text) try {
     return process_id{v.at("pid").to_number<pid_t>(), v.at("started").to_number<std::uint64_t>()};
   };
   state.up = as_process(body);
+  const json::value* const protocol = body.as_object().if_contains("protocol");
+  state.protocol = protocol ? protocol->to_number<std::uint32_t>() : 1;
   if (const json::value* const store = body.as_object().if_contains("store"))
     state.store = as_process(*store);
   state.context.config_path = as_text(body.at("config_path"));
@@ -67,9 +70,8 @@ std::optional<up_state> read_up_state(std::string_view text) try {
         .start_requests = node.at("start_requests").to_number<std::uint64_t>(),
         .last_end = as_text(node.at("last_end")),
         .config_text = as_text(body.at("files").at(node.at("file").to_number<std::size_t>())),
-        .can_revert = node.as_object().contains("can_revert")};
-    if (const json::value* const is_clean = node.as_object().if_contains("clean_end"))
-      state.nodes[std::string{entry.key()}].is_clean_end = is_clean->as_bool();
+        .can_revert = node.as_object().contains("can_revert"),
+        .is_clean_end = node.as_object().contains("clean_end")};
   }
   return state;
 } catch (const std::exception&) {

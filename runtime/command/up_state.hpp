@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/protocol_private.hpp>
 #include <coppice/runtime/command/pids.hpp>
 
 #include <cstdint>
@@ -11,7 +12,7 @@
 #include <vector>
 
 /// What `coppice up` publishes beside its pid file, so that other commands can check the outcome of
-/// their requests. Other releases read it: fields may be added, but not changed.
+/// their requests.
 namespace coppice::command {
 
 struct process_state {
@@ -23,8 +24,8 @@ struct process_state {
   std::string last_end{};  ///< how the last process ended, or why it could not be started
   std::string config_text{};  ///< the cluster file of its last start
   bool can_revert = false;  ///< `up` has kept the build that it ran before an operator started it
-  /// Whether `last_end` describes an exit with code 0. None from an older release.
-  std::optional<bool> is_clean_end{};
+  /// Whether `last_end` describes an exit with code 0.
+  bool is_clean_end = false;
 
   bool operator==(const process_state&) const = default;
 };
@@ -47,6 +48,7 @@ struct up_state {
   up_context context{};
   process_states nodes{};
   std::optional<process_id> store{};  ///< while the store's process runs
+  std::uint32_t protocol = detail::protocol_version;
 
   bool operator==(const up_state&) const = default;
 };

@@ -125,7 +125,7 @@ std::string shown(std::string_view text) {
   return characters < text.size() ? out + "..." : out;
 }
 
-/// A configuration built in code may have a password in a URL, and an older peer sends it.
+/// A configuration built in code may have a password in a URL.
 std::string without_passwords(std::string_view text) {
   constexpr std::string_view mark = ".url = \"";
   std::string out;

@@ -50,12 +50,9 @@ tick age_by_wall_clock(const death_report& r, std::int64_t wall_ms) {
 
 }  // namespace
 
-tick age_of_report(const crash_gossip& news, std::int64_t wall_ms) {
-  constexpr tick clock_tolerance_ms = 60'000, oldest_ms = tick{1} << 48;
-  if (news.report_age_ms) return std::clamp<tick>(*news.report_age_ms, 0, oldest_ms);
-  // The clock of the crashed node may be behind, which must not cancel a new refusal.
-  const tick age = news.report ? age_by_wall_clock(*news.report, wall_ms) : 0;
-  return age > clock_tolerance_ms ? age : 0;
+tick age_of_report(const crash_gossip& news) {
+  constexpr tick oldest_ms = tick{1} << 48;
+  return std::clamp<tick>(news.report_age_ms, 0, oldest_ms);
 }
 
 crash_registry::crash_registry(system& home, identity own)
@@ -191,8 +188,7 @@ std::optional<crash_gossip> crash_registry::gossip_for(std::size_t peer) {
 }
 
 std::optional<crash_gossip> crash_registry::on_gossip(std::size_t peer, crash_gossip news) {
-  if (const tick age = age_of_report(news, wall_ms()); news.report)
-    add_with_age(std::move(*news.report), age);
+  if (const tick age = age_of_report(news); news.report) add_with_age(std::move(*news.report), age);
   const std::lock_guard lock{mutex_};
   peer_state& p = peers_[peer];
   if (news.known != p.known) p.next_gossip = 0;

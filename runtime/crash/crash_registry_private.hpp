@@ -20,11 +20,11 @@ struct crash_gossip {
   std::optional<death_report> report{};  ///< one that the peer lacks
   std::vector<suspect> blocking{};  ///< the messages that block its replicas
   bool is_reply = false;
-  std::optional<std::int64_t> report_age_ms{};  ///< releases before 0.5 do not send it
+  std::int64_t report_age_ms = 0;
 };
 
-/// How long ago the death in `news.report` happened. `wall_ms`: the receiver's time since 1970.
-tick age_of_report(const crash_gossip& news, std::int64_t wall_ms);
+/// How long ago the death in `news.report` happened.
+tick age_of_report(const crash_gossip& news);
 
 /// The shell around `quarantine`: it screens the node's messages, and exchanges the reports with
 /// the peers. Thread-safe.

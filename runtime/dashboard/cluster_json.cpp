@@ -61,7 +61,6 @@ struct merged_rows {
 };
 
 const char* status_of(const node_result& r, bool has_summary) {
-  if (r.reply.status == 501) return "unsupported";
   if (r.reply.status == 502) return "unreachable";
   return has_summary && !r.is_late ? "ok" : "slow";
 }

@@ -14,10 +14,6 @@ namespace {
 
 node_reply reply_for_failure(const std::string& node, const error& failure) {
   switch (failure.code()) {
-    case errc::stopped:
-    case errc::unknown_event:
-      return error_reply(501, "node " + node + " runs a release without the dashboard",
-                         "upgrade the node");
     case errc::denied:
       return error_reply(403, "node " + node + " does not allow this node to see or do this",
                          "use the dashboard of a node with the role `admin`, or of that node");

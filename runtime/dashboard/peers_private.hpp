@@ -50,7 +50,7 @@ class peers {
   peers(const peers&) = delete;
   peers& operator=(const peers&) = delete;
 
-  /// A failure becomes a reply: 403 denied, 501 an earlier release, 504 a timeout, or else 502.
+  /// A failure becomes a reply: 403 denied, 504 a timeout, or else 502.
   void submit(const std::string& node, node_request request, reply_handler done) const;
 
  private:

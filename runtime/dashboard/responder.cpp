@@ -57,9 +57,7 @@ responder::responder(node_sources sources) : node_(std::move(sources)), browser_
 
 void responder::submit(node_request request, const reply_handler& done) {
   const route* const what = find_route(request.route);
-  if (!what)
-    return done(error_reply(501, "this node's release does not support '" + request.route + "'",
-                            "upgrade the node"));
+  if (!what) return done(error_reply(404, "there is no route '" + request.route + '\''));
   executor& on = *executors_[static_cast<std::size_t>(what->lane)];
   const auto deadline = std::chrono::steady_clock::now() + request_timeout;
   const auto busy = [] { return error_reply(503, "the node is busy or stopping", "try again"); };

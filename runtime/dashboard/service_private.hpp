@@ -18,7 +18,7 @@ struct service_options {
 /// node without HTTP has one too.
 class service {
  public:
-  /// Before the cluster starts, so that no peer takes this node for an earlier release.
+  /// Before the cluster starts, so that peers get an answer from the beginning.
   service(cluster_shell& cluster, const node_sources& sources, service_options options);
 
   static bool serves(const http::request& asked);

@@ -47,10 +47,6 @@ delivery_verdict delivery_log::judge(std::uint64_t number, const delivery_progre
   if (identity < floor || applied.has(identity) || settled.has(identity))
     return delivery_verdict::duplicate;
   const bool full = applied.ranges.size() >= most_applied_ranges;
-  if (told.floor == 0) {  // an older node never reports what is settled
-    if (full) applied.ranges.erase(applied.ranges.begin());
-    return delivery_verdict::fresh;
-  }
   const bool outdated = identity <= forgotten && told.epoch < forgotten_at;
   return outdated || (full && identity != floor) ? delivery_verdict::postponed
                                                  : delivery_verdict::fresh;

@@ -8,7 +8,6 @@
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
-#include <coppice/runtime/base/older_errors_private.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/fingerprint_private.hpp>
@@ -16,6 +15,7 @@
 #include <coppice/runtime/durable/key_sweep_private.hpp>
 #include <coppice/runtime/durable/key_sweeper_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/durable/stored_cause_private.hpp>
 #include <coppice/runtime/durable/type_spelling_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
@@ -287,8 +287,7 @@ void idempotent_turn::refuse(const error& why) {
 
 result<void> idempotent_turn::stored_outcome() const {
   if (stored_->code != 0)
-    return error{static_cast<errc>(stored_->code),
-                 older_errors::from_row(stored_->kind, stored_->reply)};
+    return error{static_cast<errc>(stored_->code), stored_cause(stored_->kind, stored_->reply)};
   if (stored_->reply_shape.empty()) return {};
   const std::string conflict =
       schema_conflict({stored_->reply_shape, stored_->reply_names}, reply_schema_);
@@ -370,8 +369,7 @@ void idempotent_turn::remember_error(const error& why) {
       (!is_final(why.code()) && !persister_.has_written()))
     return;
   if (!why.why()) return write(why.code(), {});
-  write(why.code(), clipped(why.why()->what, max_error_bytes),
-        older_errors::for_row(why.why()->kind));
+  write(why.code(), clipped(why.why()->what, max_error_bytes), why.why()->kind);
 }
 
 void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {

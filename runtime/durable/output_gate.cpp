@@ -3,7 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/runtime/base/older_errors_private.hpp>
+#include <coppice/runtime/durable/stored_cause_private.hpp>
 #include <coppice/supervision/calls.hpp>
 
 #include <utility>
@@ -78,8 +78,7 @@ std::vector<std::byte> failed_outcome(const error& why) {
   writer to{bytes};
   to.unsigned_integer(static_cast<std::uint64_t>(why.code()));
   to.text(why.why() ? why.why()->what : std::string{});
-  if (why.why() && why.why()->kind != 0)
-    to.unsigned_integer(older_errors::for_row(why.why()->kind));
+  if (why.why() && why.why()->kind != 0) to.unsigned_integer(why.why()->kind);
   return bytes;
 }
 
@@ -126,7 +125,7 @@ void deferred_stored_reply::release() noexcept {
   }
   x->stage = request_stage::begun;
   answer_failed(x, code != 0 ? static_cast<errc>(code) : errc::unanswered,
-                older_errors::from_row(static_cast<std::uint8_t>(kind), std::move(why)));
+                stored_cause(static_cast<std::uint8_t>(kind), std::move(why)));
 }
 
 }  // namespace coppice::detail

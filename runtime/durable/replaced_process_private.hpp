@@ -11,8 +11,8 @@
 
 namespace coppice::detail {
 
-/// Why a durable actor refuses a request whose id is outdated. Queues of releases up to 0.5
-/// recognise this text, so it must not change.
+/// Why a durable actor refuses a request whose id is outdated. A stored reply may hold this
+/// text, so it must not change.
 inline std::string replaced_process_reason(std::string_view node) {
   return "the request is a late duplicate, or a newer process runs as node " + std::string{node} +
          " and this one must be stopped or restarted";

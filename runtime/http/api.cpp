@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/protocol_private.hpp>
 #include <coppice/runtime/http/admin/api_authorisation_private.hpp>
 #include <coppice/runtime/http/admin/api_changes_private.hpp>
 #include <coppice/runtime/http/admin/api_inspection_private.hpp>
@@ -229,6 +230,7 @@ response api::implementation::members() {
   json::object body = as_object(node.health());
   body["node"] = me.name;
   body["cluster"] = me.cluster;
+  body["protocol"] = detail::protocol_version;
   body["incarnation"] = me.incarnation;
   body["up_ms"] = me.up.count();
   body["actors"] = me.actors;
@@ -250,8 +252,8 @@ response api::implementation::members() {
   body["missing"] = as_array(me.missing);
   if (!me.config_digest.empty())
     body["config"] = json::object{{"digest", me.config_digest}, {"program", to_utf8(me.program)}};
-  if (me.is_stopping) body["stopping"] = *me.is_stopping;
-  if (me.is_held_back) body["held_back"] = *me.is_held_back;
+  body["stopping"] = me.is_stopping;
+  body["held_back"] = me.is_held_back;
   if (me.allows_faults) body["faults"] = json::object{{"cut_from", as_array(me.cut_from)}};
   if (me.store) body["store"] = store_as_object(*me.store, me.shards);
   json::array brokers;

@@ -133,8 +133,8 @@ struct node_status {
   std::vector<problem_row> problems{};
   std::vector<recent_failure_row> failures{};
   std::vector<shard_row> shards{};  ///< by number; empty: the store has none
-  std::optional<bool> is_stopping{};
-  std::optional<bool> is_held_back{};  ///< because its build cannot read the stored data
+  bool is_stopping = false;
+  bool is_held_back = false;  ///< because its build cannot read the stored data
 };
 
 /// Another node as this one sees it.
@@ -167,11 +167,9 @@ struct group_row {
   std::chrono::microseconds last_slowest{0};
   std::chrono::milliseconds last_ago{0};
   bool is_singleton = false;
-  /// Whether this node hosts the group, even if none of its actors is active here. None: the node
-  /// is of release 0.7 or earlier.
-  std::optional<bool> is_hosted{};
-  /// Empty: the group needs no role. None: no builder of this node has added the group, or the node
-  /// is of release 0.7 or earlier.
+  /// Whether this node hosts the group, even if none of its actors is active here.
+  bool is_hosted = true;
+  /// Empty: the group needs no role. None: no builder of this node has added the group.
   std::optional<std::string> role{};
   bool is_added_later = false;  ///< below a child that was started by a call
   std::uint32_t rank = 0;  ///< of this node, see `group_options::rank`

@@ -169,6 +169,10 @@ http::health_report api_view::readiness() const {
   else if (!of_.tree->up()) h.reasons.emplace_back("the tree is starting");
   if (!of_.stopping.load() && cluster_shell_access::of(*of_.nodes).hosts().draining())
     h.reasons.emplace_back("the node is drained: run `coppice undrain` to resume");
+  if (cluster_shell_access::of(*of_.nodes).hosts().gives_way())
+    h.reasons.push_back(std::string{"the node serves no group, because running nodes speak another "
+                                    "protocol; "} +
+                        detail::full_stop_advice);
   for (std::string& why : of_.log.unready()) h.reasons.push_back(std::move(why));
   if (of_.tree_now())
     for (std::string& why : sentences(of_.tree->missing(), std::not_fn(&is_dispensable)))

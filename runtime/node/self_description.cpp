@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A node that `coppice restart` has started only to learn what its builders declare.
 #include <coppice/runtime/base/exit_codes_private.hpp>
+#include <coppice/runtime/base/protocol_private.hpp>
 #include <coppice/runtime/catalog/description_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/node_private.hpp>
@@ -74,6 +75,8 @@ void node::implementation::describe_and_exit() {
         } catch (const std::exception& e) {
           report.failure = e.what();
         }
+        std::ofstream{std::filesystem::path{described_in} / detail::protocol_file}
+            << detail::protocol_version;
         std::ofstream file{std::filesystem::path{described_in} / detail::description_file,
                            std::ios::binary};
         std::_Exit(file << detail::encode_report(report) << std::flush ? 0 : exit_failed);

@@ -41,7 +41,6 @@ struct collected {
     all.paused = all.paused || one.paused;
     if (one.oldest != 0) all.oldest = all.oldest ? std::min(all.oldest, one.oldest) : one.oldest;
     ++all.lanes;
-    all.current_lanes += one.current_lanes;
     all.overtaken += one.overtaken;
     std::ranges::move(one.located, std::back_inserter(all.located));
     for (detail::queue_letter& l : one.letters) {
@@ -62,15 +61,14 @@ void queue_office::on(const queue_question& q, reply_slot<detail::queue_report> 
   const detail::cell_ptr queue = registry.find(q.queue);
   if (!queue)
     return slot.answer(error{errc::not_found, "there is no queue '" + q.queue + "' on this node"});
-  if (q.number != 0 && q.number < queue_lanes)
-    return slot.answer(detail::queue_report{.lanes = 1, .current_lanes = 1});
+  if (q.number != 0 && q.number < queue_lanes) return slot.answer(detail::queue_report{.lanes = 1});
   const auto to = detail_ref::make<ref<detail::queue_call>>(queue.get());
   const auto sum = std::make_shared<collected>(std::move(slot));
   const std::uint32_t partitions = registry.partition_count(q.queue);
   for (std::uint32_t lane = 0; lane < queue_lanes; ++lane) {
     if (q.number != 0 && q.number % queue_lanes != lane) continue;
     if (lane >= partitions) {  // an inbox has fewer, and the others count as empty
-      sum->add({.current_lanes = 1}, lane);
+      sum->add({}, lane);
       continue;
     }
     ask(to, detail::queue_call{lane, q.what, q.number / queue_lanes, q.filter}, q.timeout)

@@ -174,7 +174,6 @@ void partition::answer(const queue_call& c, queue_report& to) {
   // The reply of a turn that changes something is stored in the record, and a listing is too large.
   if (c.what == locate) to.located = locate_messages(c);
   else dispatch();
-  to.current_lanes = 1;
   to.waiting = schedule_.size() - schedule_.in_flight();
   to.aside = schedule_.awaiting_retry();
   to.in_hand = schedule_.in_flight();

@@ -69,8 +69,6 @@ class partition_policy {
   /// Names the span of a decoded message that is traced.
   virtual void name_span(request& message) const = 0;
   virtual routing route(const request& message, std::uint32_t stored_key) const = 0;
-  /// The error that decides on the retry of a failed delivery. `begun`: a handler may have run.
-  virtual errc classify_failure(errc code, bool begun) const noexcept = 0;
   /// Null: the messages are not activities.
   virtual activity_results* results() noexcept { return nullptr; }
 

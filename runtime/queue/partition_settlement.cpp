@@ -96,7 +96,6 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
     settle_position(p.number);
     return settle_permanently(p.number, p.route.receiver);
   }
-  code = policy_->classify_failure(code, begun);
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p.number);
   std::string text = why ? to_string(why) : std::string{};
   if (p.is_for_successor(code, why)) return p.leave_to_successor(text);

@@ -41,7 +41,6 @@ class queue_policy : public partition_policy {
   void name_span(request&) const override {}
 
   routing route(const request& message, std::uint32_t stored_key) const override;
-  errc classify_failure(errc code, bool) const noexcept override { return code; }
 
  private:
   const delivery_limiter& queue_;

@@ -11,9 +11,6 @@ namespace coppice::store {
 struct usage {
   std::set<std::string> certain{};  ///< evidence that the store is in use
   std::set<std::string> possible{};  ///< reasons why a running node cannot be ruled out
-  /// A certain user may be of a release whose idle nodes cannot be seen, so a later check that
-  /// finds nothing does not show that it has stopped.
-  bool may_go_unseen = false;
 };
 
 }  // namespace coppice::store

@@ -2,7 +2,6 @@
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/gap_listener.hpp>
-#include <coppice/runtime/base/older_errors_private.hpp>
 #include <coppice/runtime/wire/exchange_private.hpp>
 
 #include <algorithm>
@@ -129,14 +128,10 @@ cell_ptr make_decoder(detail::core& home) {
 
 }  // namespace
 
-actor_session::actor_session(counterpart& with, std::shared_ptr<outlet> to, std::uint32_t number,
-                             bool takes_traces, bool takes_runs, bool knows_kinds)
+actor_session::actor_session(counterpart& with, std::shared_ptr<outlet> to, std::uint32_t number)
     : with_(with),
       outlet_(std::move(to)),
       number_(number),
-      takes_traces_(takes_traces),
-      takes_runs_(takes_runs),
-      knows_kinds_(knows_kinds),
       handles_(with.options.limits.remote_addresses),
       watches_(with.options.limits.remote_addresses) {}
 
@@ -208,7 +203,7 @@ void actor_session::refuse(lane on, std::uint32_t correlation, errc code, const 
   draft to{message_kind::failure, this};
   to.unsigned_integer(correlation);
   to.unsigned_integer(static_cast<std::uint64_t>(code));
-  put_causes(to, knows_kinds_ ? why : detail::older_errors::for_peer(why), with_.options.node);
+  put_causes(to, why, with_.options.node);
   if (stage == request_stage::begun && has_flags(delegated_stage)) {
     to.boolean(false);
     to.boolean(false);
@@ -488,7 +483,6 @@ bool actor_session::on_failure(reader& from) {
   if (!x) return true;
   x->stage = stage;
   x->delegated_stage = take_stage(from);
-  if (!knows_kinds_) why = detail::older_errors::from_peer(why);
   detail::answer_failed(x, known_code(code), std::move(why));
   return true;
 }

@@ -38,22 +38,15 @@ void put_unresolved(writer& to, std::uint32_t correlation, errc code, std::strin
   to.text(why);
 }
 
-/// Earlier releases read five fields, which describe version 1 of the event.
 void put_table_entry(detail::writer& to, const event_type& event, bool is_allowed,
                      const std::string& names) {
   const std::string shape = event.wire ? detail::readable_shape(event.wire->write_shape) : "";
-  std::optional<detail::schema_node> first;
-  if (detail::has_versions(shape)) first = detail::first_version_of(detail::parse_shape(shape));
-  to.array(first ? 7 : names.empty() ? 4 : 5);
+  to.array(names.empty() ? 4 : 5);
   to.text(event.wire_name);
-  to.text(first ? detail::shape_text(*first) : shape);
+  to.text(shape);
   to.text(event.wire && event.wire->reply_shape ? event.wire->reply_shape() : std::string{});
   to.boolean(is_allowed);
-  if (first) {
-    to.text(detail::names_in(*first, names));
-    to.text(shape);
-  }
-  if (first || !names.empty()) to.text(names);
+  if (!names.empty()) to.text(names);
 }
 
 }  // namespace
@@ -270,8 +263,7 @@ void actor_session::say_ended(std::uint32_t correlation) {
 }
 
 /// A one-way message gets no refusal, so the peer would otherwise keep sending to an address that
-/// has ended, and never find its path's next actor. Earlier releases ignore the unrequested
-/// failure.
+/// has ended, and never find its path's next actor.
 void actor_session::report_ended_addresses() {
   std::vector<std::pair<std::uint32_t, cell_ptr>> ended;
   {
@@ -353,8 +345,7 @@ bool actor_session::on_resolved(reader& from) {
     bool allowed = false;
     good = from.array(fields) && (fields >= 4 || from.fail("an event has too few fields")) &&
            from.text(name) && from.text(shape) && from.text(reply) && from.boolean(allowed);
-    if (reader rest = from; fields > 4 && rest.text(names) && fields > 6 && rest.text(shape))
-      rest.text(names);
+    if (reader rest = from; fields > 4) rest.text(names);
     good = good && skip_rest(from, fields - 4);
     if (good)
       n->table.push_back(

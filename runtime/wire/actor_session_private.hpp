@@ -31,8 +31,7 @@ class actor_session final : public detail::ref_port {
   /// How many refs in events this thread has had to decode as empty.
   static thread_local constinit std::uint64_t unresolved_refs;
 
-  actor_session(counterpart& with, std::shared_ptr<outlet> to, std::uint32_t number,
-                bool takes_traces, bool takes_runs, bool knows_kinds);
+  actor_session(counterpart& with, std::shared_ptr<outlet> to, std::uint32_t number);
 
   // Any thread.
   outlet::outcome send(lane on, std::span<const std::byte> message) noexcept;
@@ -75,8 +74,6 @@ class actor_session final : public detail::ref_port {
   std::size_t pending() const;
 
   std::uint32_t number() const noexcept { return number_; }
-  bool takes_traces() const noexcept { return takes_traces_; }
-  bool takes_runs() const noexcept { return takes_runs_; }
   bool closed() const noexcept { return closed_.load(std::memory_order_acquire); }
 
   // The receiving thread only.
@@ -208,7 +205,6 @@ class actor_session final : public detail::ref_port {
   counterpart& with_;
   const std::shared_ptr<outlet> outlet_;
   const std::uint32_t number_;
-  const bool takes_traces_, takes_runs_, knows_kinds_;
   std::atomic<std::uint32_t> references_{0};
   std::atomic<bool> closed_{false};
   std::atomic<std::uint32_t> credits_{0};  ///< the peer's senders that wait for mailbox space

@@ -170,8 +170,7 @@ void association::link_opened(link_id link, bool outgoing, std::string_view cert
 
 void association::say_hello(link_id link, std::string_view certificate_name, time_point now) {
   hello h;
-  h.newest = me_.newest;
-  h.oldest = me_.oldest;
+  h.newest = h.oldest = me_.protocol;
   h.cluster = me_.cluster;
   h.from = me_.node;
   h.to = peer_;
@@ -181,7 +180,6 @@ void association::say_hello(link_id link, std::string_view certificate_name, tim
   h.session = number_;
   if (in_session_) h.has = uses_.arrived();
   h.message_bytes = limits_.message_bytes;
-  h.features = me_.features;
   dialled_ = {.link = link,
               .deadline = now + detail::bounded_wait(limits_.handshake_deadline),
               .certificate_name = std::string{certificate_name},
@@ -270,7 +268,7 @@ void association::on_hello(accepted from, std::span<const std::byte> payload, ti
   from.deadline = now + detail::bounded_wait(limits_.handshake_deadline);
 
   welcome w;
-  w.protocol = from.peer.protocol;
+  w.protocol = me_.protocol;
   w.cluster = me_.cluster;
   w.from = me_.node;
   w.to = peer_;
@@ -279,7 +277,6 @@ void association::on_hello(accepted from, std::span<const std::byte> payload, ti
   w.session = from.session;
   w.has = from.told;
   w.message_bytes = limits_.message_bytes;
-  w.features = me_.features;
   say(from.link, write(w));
   accepted_.push_back(std::move(from));
 }
@@ -325,6 +322,7 @@ void association::on_refuse(std::span<const std::byte> payload, time_point now) 
   const std::string text = said ? printable(said->text, 300) : said.error().why()->what;
   if (said && said->code == refusal::stopping)
     end_session(session_end::peer_stopped, "node " + peer_ + " is stopping");
+  if (said && said->code == refusal::protocol) add_action(kind::other_protocol);
   if (!said || (said->code != refusal::busy && said->code != refusal::stopping)) {
     // Nothing of that passes soon, and each dial is a line in the peer's log.
     attempts_ = std::max(attempts_, 8u);
@@ -515,25 +513,14 @@ peer_facts association::facts(const hello& said) const {
   return {.node = said.from,
           .incarnation = said.incarnation,
           .digest = said.digest,
-          .protocol = std::min(said.newest, me_.newest),
-          .message_bytes = said.message_bytes,
-          .features = shared(said.features)};
+          .message_bytes = said.message_bytes};
 }
 
 peer_facts association::facts(const welcome& said) const {
   return {.node = said.from,
           .incarnation = said.incarnation,
           .digest = said.digest,
-          .protocol = said.protocol,
-          .message_bytes = said.message_bytes,
-          .features = shared(said.features)};
-}
-
-std::vector<std::string> association::shared(const std::vector<std::string>& theirs) const {
-  std::vector<std::string> both;
-  for (const auto& feature : me_.features)
-    if (std::find(theirs.begin(), theirs.end(), feature) != theirs.end()) both.push_back(feature);
-  return both;
+          .message_bytes = said.message_bytes};
 }
 
 }  // namespace coppice::wire

@@ -35,9 +35,7 @@ struct peer_facts {
   std::string node{};
   incarnation_id incarnation{};
   std::uint64_t digest = 0;
-  std::uint32_t protocol = 0;           ///< the version spoken with it
   std::uint64_t message_bytes = 0;  ///< the longest message that it takes; 0: it does not say
-  std::vector<std::string> features{};  ///< that both have
 };
 
 /// One thing to do, at once and in the order given.
@@ -58,6 +56,7 @@ struct association_action {
              ///< from the one that did
     session_ended,  ///< for `reason`; what was not acknowledged is unconfirmed
     digest_differs,  ///< the configurations differ; once per session
+    other_protocol,  ///< the peer has refused a dial because of this node's protocol
     note,  ///< `text` is worth a line in the log
   };
   kind what;
@@ -235,7 +234,6 @@ class association {
   void finish(std::string why);
   peer_facts facts(const hello& said) const;
   peer_facts facts(const welcome& said) const;
-  std::vector<std::string> shared(const std::vector<std::string>& theirs) const;
 
   identity me_;
   std::string peer_;

@@ -133,16 +133,14 @@ void exchange_access::wait_for_time(exchange& x, cell_ptr own_proxy) {
   x.impl_->waiting_for_time.push_back(std::move(own_proxy));
 }
 
-void exchange::began(counterpart& with, std::shared_ptr<outlet> to, bool reborn, bool takes_traces,
-                     bool takes_runs, bool knows_kinds) {
+void exchange::began(counterpart& with, std::shared_ptr<outlet> to, bool reborn) {
   actor_session_ptr begun;
   std::vector<cell_ptr> waiting;  // for room in another session's buffer
   if (reborn) with.renew(proxy_event::about::reborn, nullptr, "the node has been started again");
   {
     std::lock_guard lock{with.guard};
     waiting.swap(with.waiting_for_room);
-    begun = new actor_session{with,         std::move(to), ++with.actor_sessions,
-                              takes_traces, takes_runs,    knows_kinds};
+    begun = new actor_session{with, std::move(to), ++with.actor_sessions};
     with.state_ = {begun, false, {}};
   }
   with.tell_all(proxy_event::about::began, begun, {});

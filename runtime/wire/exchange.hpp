@@ -20,13 +20,6 @@
 /// `outlet`.
 namespace coppice::wire {
 
-/// The handshake feature of a node that accepts messages with a trace context.
-inline constexpr std::string_view trace_feature = "trace";
-/// The handshake feature of a node that obeys `delivery_progress::follows`.
-inline constexpr std::string_view run_feature = "runs";
-/// The handshake feature of a node that gives its causes their `cause_kind`.
-inline constexpr std::string_view kind_feature = "kinds";
-
 /// The way to one peer, for as long as one session lasts. Any thread.
 class outlet {
  public:
@@ -97,9 +90,7 @@ class exchange {
 
   // What becomes of sessions. For one peer: in order, never two at a time.
   /// `reborn`: the peer has another incarnation than in the session before, however that ended.
-  /// `takes_traces`, `takes_runs`, `knows_kinds`: both nodes have that feature.
-  void began(counterpart& with, std::shared_ptr<outlet> to, bool reborn = false,
-             bool takes_traces = false, bool takes_runs = false, bool knows_kinds = false);
+  void began(counterpart& with, std::shared_ptr<outlet> to, bool reborn = false);
   /// A long one is left to a worker, and so is what comes behind it until that has been done.
   void message(counterpart& from, lane on, std::span<const std::byte> message);
   /// `restarted`: the peer has a new incarnation; what its actors were is gone permanently.

@@ -96,11 +96,6 @@ std::optional<refuse> objection(const hello& from, const identity& me,
   if (from.cluster != me.cluster)
     return no(refusal::cluster, "node " + me.node + " belongs to cluster " + me.cluster +
                                     ", not to " + in_quotes(from.cluster));
-  if (from.oldest > me.newest || from.newest < me.oldest || from.oldest > from.newest)
-    return no(refusal::protocol,
-              "node " + me.node + " speaks the protocol's versions " + std::to_string(me.oldest) +
-                  " to " + std::to_string(me.newest) + ", not " + std::to_string(from.oldest) +
-                  " to " + std::to_string(from.newest));
   if (from.from == me.node)
     return no(refusal::own_name, "two processes are node " + me.node +
                                      ", or an address in the configuration leads a node to itself");
@@ -110,6 +105,11 @@ std::optional<refuse> objection(const hello& from, const identity& me,
   if (!certificate_name.empty() && !same_name(certificate_name, from.from))
     return no(refusal::certificate, "the certificate is node " + in_quotes(certificate_name) +
                                         "'s, and not " + in_quotes(from.from) + "'s");
+  if (from.newest != me.protocol)
+    return no(refusal::protocol,
+              detail::protocol_difference("node " + printable(from.from), from.newest, "this node",
+                                          me.protocol) +
+                  "; " + detail::full_stop_advice);
   if (from.incarnation == incarnation_id{})
     return no(refusal::malformed, "a hello cannot be read: it names no incarnation");
   constexpr std::uint64_t far = std::uint64_t{1} << 62;
@@ -228,6 +228,7 @@ reception::verdict reception::said_hello(link_id link, std::span<const std::byte
     v.peer = said->from;
     return v;
   }
+  if (found->code == refusal::protocol) v.has_other_protocol = said->from;
   v.why = "node " + me_.node + " refuses " + (said ? in_quotes(said->from) : "a link") + " (" +
           std::string{name(found->code)} + "): " + found->text;
   v.answer = write(*found);

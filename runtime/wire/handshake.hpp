@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/result.hpp>
+#include <coppice/runtime/base/protocol_private.hpp>
 #include <coppice/runtime/config/limits.hpp>
 #include <coppice/runtime/wire/frame.hpp>
 
@@ -46,25 +47,21 @@ struct incarnation_id {
 /// 32 hexadecimal digits.
 std::string to_string(const incarnation_id& id);
 
-/// Versions of the protocol that this build speaks.
-inline constexpr std::uint32_t oldest_protocol = 1;
-inline constexpr std::uint32_t newest_protocol = 1;
-
 /// Who a node is.
 struct identity {
   std::string cluster{};
   std::string node{};
   incarnation_id incarnation{};
   std::uint64_t digest = 0;  ///< of the configuration's cluster section
-  std::uint32_t oldest = oldest_protocol;
-  std::uint32_t newest = newest_protocol;
-  std::vector<std::string> features{};  ///< what it can do that not every build can
+  std::uint32_t protocol = coppice::detail::protocol_version;
 };
 
 // ---- payloads: aggregates in the codec's form, so that fields may be appended ------------------
 
+/// The fields up to `to` are the same in every protocol, so that any two nodes can refuse each
+/// other.
 struct hello {
-  std::uint32_t newest = 0;  ///< protocol versions that the dialler speaks
+  std::uint32_t newest = 0;  ///< both are the dialler's protocol; protocol 1 reads them as a range
   std::uint32_t oldest = 0;
   std::string cluster{};
   std::string from{};  ///< names of nodes
@@ -72,10 +69,9 @@ struct hello {
   incarnation_id incarnation{};
   std::uint64_t digest = 0;
   incarnation_id to_incarnation{};  ///< the one of the acceptor that `session` is with, if any
-  std::uint64_t session = 0;        ///< the present one's number, or that of the next
-  received has{};                   ///< of the present one
+  std::uint64_t session = 0;  ///< the present one's number, or that of the next
+  received has{};  ///< of the present one
   std::uint64_t message_bytes = 0;  ///< the longest message that it takes
-  std::vector<std::string> features{};
 };
 
 struct welcome {
@@ -88,7 +84,6 @@ struct welcome {
   std::uint64_t session = 0;  ///< the number that both go on with
   received has{};
   std::uint64_t message_bytes = 0;
-  std::vector<std::string> features{};
 };
 
 struct ready {
@@ -97,15 +92,15 @@ struct ready {
 
 enum class refusal : std::uint8_t {
   malformed = 1,  ///< the hello could not be read
-  cluster,        ///< another cluster
-  protocol,       ///< no version that both speak
-  wrong_node,     ///< the hello is for another node: an address in the configuration is wrong
-  own_name,       ///< both have the same name
-  unknown_node,   ///< the configuration here knows no such node
-  certificate,    ///< the certificate is another node's
-  busy,           ///< the other direction is being tried already
-  replaced,       ///< another process with that name has taken its place
-  stopping,       ///< the acceptor is about to end
+  cluster,  ///< another cluster
+  protocol,  ///< another protocol
+  wrong_node,  ///< the hello is for another node: an address in the configuration is wrong
+  own_name,  ///< both have the same name
+  unknown_node,  ///< the configuration here knows no such node
+  certificate,  ///< the certificate is another node's
+  busy,  ///< the other direction is being tried already
+  replaced,  ///< another process with that name has taken its place
+  stopping,  ///< the acceptor is about to end
 };
 /// A code that a later version has invented is "unknown".
 std::string_view name(refusal code) noexcept;
@@ -194,6 +189,7 @@ class reception {
     std::vector<std::byte> answer{};  ///< write this, then close the link
     std::string why{};  ///< for the log, with both names
     std::string certificate_name{};  ///< for the peer's association
+    std::string has_other_protocol{};  ///< the peer, if that is the only reason for the refusal
   };
   /// The link's hello has come. The link is none of the reception's any more; if it is someone's,
   /// hand it to the peer's association, and the hello too.

@@ -266,7 +266,6 @@ std::optional<detail::trace_context> proxy::trace_for_peer(detail::traced_node& 
     detail::begin_span(x.trace, *cell_);
     x.trace->record.kind = detail::span_kind::client;
   }
-  if (!with_->takes_traces()) return std::nullopt;
   detail::trace_context context = x.trace->context();
   context.deferral = x.trace->origin.deferral;
   return context;
@@ -295,8 +294,7 @@ bool proxy::forward_event(node* x) {
     return true;
   }
   if (detail::attempt* const a = asks ? attempt_of(*static_cast<request*>(x)) : nullptr;
-      a && ((a->progress.follows != 0 && !with_->takes_runs()) ||
-            !a->enter(detail::attempt::phase::remote))) {
+      a && !a->enter(detail::attempt::phase::remote)) {
     refuse(x, {errc::later, {}, "the delivery was withdrawn"});
     return true;
   }

@@ -124,8 +124,8 @@ void keyed_group::router::note_forwarded(const std::string& key, node& x) {
       departures_.put_off(key, now() + (leaving_ || is_handed_over ? 0 : passivation_delay));
   } else if (leaving_) {
     schedule_scan(departure_poll_interval);
-  } else if (group_.limits_.always == 0 && (durable_ || is_handed_over) &&
-             !group_.all_.contains(key) && rules().is_foreign(key, now())) {
+  } else if (group_.limits_.always == 0 && !group_.all_.contains(key) &&
+             rules().is_foreign(key, now())) {
     schedule_scan(passivation_delay);
   }
 }
@@ -140,7 +140,7 @@ void keyed_group::router::update_nodes(group_peers&& elsewhere) {
   wrong_store_ = durable_ && elsewhere.wrong_store;
   placed_.update(std::move(elsewhere.members));
   departures_.cancel_if([this](const std::string& key) { return !rules().is_foreign(key, now()); });
-  if (!group_.limits_.alone && !rules().hands_over()) {
+  if (!rules().hands_over()) {
     // These move without waiting for a request.
     if (group_.limits_.always > 0 || hold_ == group_hold::held_back) list_departures();
     if (group_.limits_.always == 0) scan_at_ = now() + (leaving_ ? 0 : passivation_delay);
@@ -189,7 +189,6 @@ void keyed_group::router::review() {
     if (is_scan_due) list_departures();
     if (departures_.advance(true, false))
       schedule_scan(leaving_ ? departure_poll_interval : passivation_delay);
-    if (!durable_) rules().on_kept_keys({}, now());
   }
   if (group_.limits_.always > 0) {
     group_.at_home_.clear();

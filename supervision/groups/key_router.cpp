@@ -28,8 +28,9 @@ constexpr retry_options routing_backoff{std::chrono::milliseconds{1},
 constexpr tick successor_wait_ms = 300;
 
 constexpr const char* held_back_refusal =
-    "the node is held back, because its build cannot read the stored data, and no other node "
-    "serves the group; the request was not executed: see `coppice status`";
+    "the node is held back, because its build cannot read the stored data or its peers speak "
+    "another protocol, and no other node serves the group; the request was not executed: see "
+    "`coppice status`";
 
 placement_kind kind_of(const keyed_limits& limits, bool durable) {
   using enum placement_kind;
@@ -174,7 +175,7 @@ bool keyed_group::router::send(routed_request& x) {
   if (to.node == placement::here) return hold_ == group_hold::none && forward(x, to.node);
   // Without a hand-over, the old actor may still have earlier messages of the same sender. A
   // substitute that only other nodes keep busy has none, and may never become idle.
-  if (context_.rules.one_place_at_a_time && !rules().hands_over() && !group_.limits_.alone &&
+  if (context_.rules.one_place_at_a_time && !rules().hands_over() &&
       group_.is_busy(key, durable_)) {
     awaits_reply_ = true;
     return false;

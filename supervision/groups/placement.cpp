@@ -157,7 +157,7 @@ void placement::decide(tick now) {
   rank_hosts();
   if (self().has_role) follow_probation(now);
   list_candidates();
-  if (is_singleton()) release_if_due(now);
+  if (is_singleton()) release_if_due();
   follow_agreement();
   if (is_singleton()) claim_if_due(now);
   if (kind_ == placement_kind::plain_keys) follow_hand_over();
@@ -174,8 +174,7 @@ bool placement::is_bypassed(const placement_member& m) const noexcept {
 }
 
 bool placement::is_degraded(const placement_member& m) const noexcept {
-  if (kind_ == placement_kind::plain_keys)
-    return !hands_over() && m.node != here && (m.is_suspect || !m.is_ready);
+  if (kind_ == placement_kind::plain_keys) return false;
   return m.is_suspect || is_bypassed(m) ||
          (!m.is_ready && kind_ != placement_kind::plain_singleton);
 }
@@ -193,7 +192,6 @@ void placement::rank_hosts() {
 
 bool placement::may_establish() const {
   if (!knows_hosts_ || !self().is_host()) return false;
-  if (view_.has_earlier_release) return true;
   if (ranking_.is_on_probation(self()))
     return std::ranges::all_of(view_.members, [this](const placement_member& m) {
       return !ranking_.is_incumbent(m) ||
@@ -235,10 +233,8 @@ void placement::list_candidates() {
   is_degraded_.clear();
   for (const placement_member& m : view_.members) {
     if (m.node == here ? !is_own_candidate : !m.is_host()) continue;
-    // Earlier releases use a worse rank while they avoid all better ones.
     const bool is_outranked = ranking_.is_outranked(m);
-    if (is_outranked && !view_.has_earlier_release && m.state.claim == singleton_claim::none)
-      continue;
+    if (is_outranked && m.state.claim == singleton_claim::none) continue;
     is_degraded_.push_back(is_degraded(m) || is_outranked);
     candidates_.push_back({route_hash(m.name), is_degraded_.back()});
     candidate_nodes_.push_back(m.node);
@@ -264,14 +260,13 @@ void placement::follow_agreement() {
   const std::size_t progress = agreeing_ + sealed_;
   agreeing_ = count(false);
   // Changes of the members begin a new view, but must not extend the wait for ever.
-  if (view_.has_earlier_release || (is_agreed() && disagreed_for_ == 0)) own.is_divided = false;
+  if (is_agreed() && disagreed_for_ == 0) own.is_divided = false;
   else if (!is_agreed() &&
            (stalled_for_ >= patience_ms || disagreed_for_ == longest_disagreement_ms))
     own.is_divided = true;
   const bool is_divided = std::ranges::any_of(
       view_.members, [](const placement_member& m) { return m.state.is_divided; });
-  acts_alone_ = view_.has_earlier_release ||
-                stalled_for_ >= (is_divided ? divided_patience_ms : patience_ms) ||
+  acts_alone_ = stalled_for_ >= (is_divided ? divided_patience_ms : patience_ms) ||
                 (is_divided && (acts_alone_ || unsealed_for_ >= longest_divided_wait_ms));
   if (knows_hosts_ && (is_agreed() || acts_alone_)) {
     own.view = digest_;
@@ -280,7 +275,6 @@ void placement::follow_agreement() {
   }
   sealed_ = count(true);
   if (agreeing_ + sealed_ > progress && !acts_alone_) stalled_for_ = 0;
-  if (view_.has_earlier_release) stalled_for_ = disagreed_for_ = 0;
 }
 
 /// Keys move only to a host that has joined, or away from one that is drained. All of them move if
@@ -291,7 +285,7 @@ void placement::follow_hand_over() {
         return !m.has_role || (is_sealed(m) && !m.state.keeps_any());
       });
   if (!unsettled_.empty() || moves_all_keys_) moved_at_ = seen_at_;
-  if (is_done || !hands_over()) recent_owners_.clear();
+  if (is_done) recent_owners_.clear();
   std::set<std::uint64_t> settled;
   unsettled_.clear();
   moves_all_keys_ = false;
@@ -299,7 +293,7 @@ void placement::follow_hand_over() {
     if (!m.has_role) continue;
     const std::uint64_t identity = identity_of(m);
     const bool is_best = ranking_.is_level_with_best(m);
-    if (is_done || !hands_over() || settled_.contains(identity)) settled.insert(identity);
+    if (is_done || settled_.contains(identity)) settled.insert(identity);
     else if (is_best) unsettled_.push_back({route_hash(m.name)});
     if (is_best && m.is_host()) recent_owners_.insert(m.node);
     moves_all_keys_ = moves_all_keys_ || (!is_best && recent_owners_.contains(m.node));
@@ -320,7 +314,7 @@ bool placement::bypasses(std::uint32_t node) const {
 }
 
 std::optional<std::uint32_t> placement::owner_of(std::string_view key, tick now) {
-  if (!avoided_.empty() && (kind_ != placement_kind::plain_keys || !hands_over())) {
+  if (!avoided_.empty() && kind_ != placement_kind::plain_keys) {
     std::erase_if(avoided_, [now](const auto& each) { return each.second <= now; });
     for (std::size_t i = 0; i < candidates_.size(); ++i)
       candidates_[i].degraded = is_degraded_[i] || avoided_.contains(candidate_nodes_[i]);
@@ -387,9 +381,8 @@ placement::destination placement::without_owner() const {
 placement::destination placement::route(std::string_view key, tick now) {
   using enum destination::kind;
   if (!knows_hosts_) return {meeting};
-  if (is_singleton() && hands_over()) return route_to_singleton(now);
-  if (kind_ == placement_kind::plain_keys && hands_over() && is_last_resort())
-    return route_among_drained(key);
+  if (is_singleton()) return route_to_singleton(now);
+  if (kind_ == placement_kind::plain_keys && is_last_resort()) return route_among_drained(key);
   const std::optional<std::uint32_t> owner = owner_of(key, now);
   if (!owner) return without_owner();
   if (is_avoided(*owner, now)) return {vacant};

@@ -107,9 +107,7 @@ class placement {
 
   bool knows_hosts() const noexcept { return knows_hosts_; }
   /// False: keys move at once, and a node serves whatever it is sent.
-  bool hands_over() const noexcept {
-    return kind_ != placement_kind::durable_keys && !view_.has_earlier_release;
-  }
+  bool hands_over() const noexcept { return kind_ != placement_kind::durable_keys; }
   /// All members route by this node's view.
   bool is_agreed() const noexcept { return agreeing_ == view_.members.size(); }
   /// Another node can take this one's keys.
@@ -160,7 +158,7 @@ class placement {
   // Singletons: placement_singleton.cpp.
   const placement_member* find_holder() const;
   void follow_holder();
-  void release_if_due(tick now);
+  void release_if_due();
   void claim_if_due(tick now);
   bool has_better_host() const;
   bool is_challenger() const;

@@ -67,7 +67,8 @@ void placement_shell::update(std::shared_ptr<const group_members> members) {
   for (const auto& [node, there] : members_->hosts)
     hosts_[node].group = cell_ptr{detail_ref::get(there.group)};
   placement_view view = members_->view;
-  if (!context_of(group_).rules.place_by_kind) view.has_met_peers = view.has_earlier_release = true;
+  if (!context_of(group_).rules.keep_unready_hosts)
+    for (placement_member& m : view.members) m.is_withdrawn = m.is_withdrawn || !m.is_ready;
   rules_.on_view(std::move(view), group_.now());
   for (auto& [node, to] : hosts_)
     if (!std::exchange(to.is_bypassed, rules_.bypasses(node)) && to.is_bypassed)

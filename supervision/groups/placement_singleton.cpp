@@ -45,7 +45,7 @@ const placement_member* placement::find_holder() const {
   return best;
 }
 
-void placement::release_if_due(tick now) {
+void placement::release_if_due() {
   using enum singleton_claim;
   placement_state& own = self().state;
   own.reach = view_.reach;
@@ -55,18 +55,13 @@ void placement::release_if_due(tick now) {
   if (term_ != 0) own.generation = term_;
   own.claim = has_lease ? running : waiting;
   const bool is_unfit = !self().is_host() || self().rank > rank_at_claim_;
-  bool leaves = view_.is_held_back || is_yielding_;
-  if (!hands_over()) {
-    leaves = leaves || (has_successor_ && owner_of({}, now) != here);
-  } else {
-    const placement_member* const holder = find_holder();
-    const bool is_outdone =
-        holder && holder->node != here && (has_lease || !(holder->is_suspect || is_challenger()));
-    // A node that waits for the lease goes on, because another one would begin that wait again.
-    leaves =
-        leaves || is_outdone || (is_unfit && has_successor_) || (has_lease && has_better_host());
-  }
-  if (leaves) own.claim = has_lease ? releasing : none;
+  const placement_member* const holder = find_holder();
+  const bool is_outdone =
+      holder && holder->node != here && (has_lease || !(holder->is_suspect || is_challenger()));
+  // A node that waits for the lease goes on, because another one would begin that wait again.
+  if (view_.is_held_back || is_yielding_ || is_outdone || (is_unfit && has_successor_) ||
+      (has_lease && has_better_host()))
+    own.claim = has_lease ? releasing : none;
 }
 
 /// A host that reaches fewer nodes would soon lose the singleton to a challenger.
@@ -92,7 +87,7 @@ bool placement::is_challenger() const {
 
 bool placement::is_holder_bypassed() const {
   const placement_member* const holder = find_holder();
-  return holder && hands_over() && bypasses(holder->node);
+  return holder && bypasses(holder->node);
 }
 
 /// A substitute runs a durable singleton without claiming it, so a pause does not move it for good.
@@ -114,10 +109,8 @@ void placement::follow_holder() {
   has_lost_holder_ = !holder && last_holder_ &&
                      last_holder_->state.claim == singleton_claim::running &&
                      std::ranges::none_of(view_.members, is_last_holder);
-  is_any_unserved_ =
-      hands_over() && std::ranges::any_of(view_.members, [](const placement_member& m) {
-        return m.state.lacks_holder;
-      });
+  is_any_unserved_ = std::ranges::any_of(
+      view_.members, [](const placement_member& m) { return m.state.lacks_holder; });
   // A new vacancy counts from its own beginning.
   if (!is_any_unserved_ || (!holder && had_holder)) unserved_for_ = 0;
 }
@@ -141,25 +134,21 @@ void placement::claim_if_due(tick now) {
   if (ranking_.is_outranked(self()) && (self().has_given_up() || ranking_.is_on_probation(self())))
     return;
   const bool is_chosen = owner_of({}, now) == here;
-  if (hands_over()) {
-    const bool is_expected_elsewhere =
-        std::ranges::any_of(view_.members, [this](const placement_member& m) {
-          // Nodes that start together reach their store at slightly different times.
-          const bool is_starting = m.is_withdrawn && age_ < settling_ms;
-          return is_starting || (m.state.claim == waiting && !m.is_suspect);
-        });
-    const bool is_vacant =
-        own.lacks_holder && !is_expected_elsewhere && (has_lost_holder_ || own.is_sealed);
-    // Watching a hung holder's lease takes a whole period, and costs a live holder nothing.
-    const bool stands_by = kind_ == placement_kind::plain_singleton && !own.lacks_holder &&
-                           !is_expected_elsewhere && find_holder()->is_suspect;
-    // Nodes that keep restarting may each wait for the lease, and never for long enough.
-    const bool is_overdue = kind_ == placement_kind::plain_singleton && own.lacks_holder &&
-                            vacant_for_ >= longest_vacancy_ms;
-    if (!(is_chosen && (is_vacant || stands_by)) && !is_challenger() && !is_overdue) return;
-  } else if (!is_chosen) {
-    return;
-  }
+  const bool is_expected_elsewhere =
+      std::ranges::any_of(view_.members, [this](const placement_member& m) {
+        // Nodes that start together reach their store at slightly different times.
+        const bool is_starting = m.is_withdrawn && age_ < settling_ms;
+        return is_starting || (m.state.claim == waiting && !m.is_suspect);
+      });
+  const bool is_vacant =
+      own.lacks_holder && !is_expected_elsewhere && (has_lost_holder_ || own.is_sealed);
+  // Watching a hung holder's lease takes a whole period, and costs a live holder nothing.
+  const bool stands_by = kind_ == placement_kind::plain_singleton && !own.lacks_holder &&
+                         !is_expected_elsewhere && find_holder()->is_suspect;
+  // Nodes that keep restarting may each wait for the lease, and never for long enough.
+  const bool is_overdue = kind_ == placement_kind::plain_singleton && own.lacks_holder &&
+                          vacant_for_ >= longest_vacancy_ms;
+  if (!(is_chosen && (is_vacant || stands_by)) && !is_challenger() && !is_overdue) return;
   rank_at_claim_ = self().rank;
   own.claim = kind_ == placement_kind::durable_singleton || term_ != 0 ? running : waiting;
   own.generation = term_ != 0 ? term_ : next_generation();

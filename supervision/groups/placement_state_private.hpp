@@ -68,7 +68,6 @@ struct placement_member {
 struct placement_view {
   std::vector<placement_member> members{};  ///< this node first
   bool has_met_peers = false;  ///< each peer has announced its groups, or is unreachable
-  bool has_earlier_release = false;  ///< a peer of release 0.7 or earlier, which only hashes
   bool is_held_back = false;  ///< this node must not run the group even as a last resort
   std::uint32_t reach = 1;
 };

@@ -19,14 +19,13 @@ void lower(std::optional<T>& lowest, const T& value) {
 
 }  // namespace
 
-/// Release 0.7 and earlier know no probation, and ignore the ranks if all hosts are degraded.
 ranking::ranking(const placement_view& view, const member_test& is_degraded) {
   for (const placement_member& m : view.members)
-    if (may_be_incumbent(m) && !view.has_earlier_release) lower(incumbent_rank_, m.declared_rank);
+    if (may_be_incumbent(m)) lower(incumbent_rank_, m.declared_rank);
   std::optional<position> best_degraded;
   for (const placement_member& m : view.members)
     if (m.is_host()) lower(is_degraded(m) ? best_degraded : best_, position_of(m));
-  if (!best_ && !view.has_earlier_release) best_ = best_degraded;
+  if (!best_) best_ = best_degraded;
 }
 
 bool ranking::is_incumbent(const placement_member& m) const noexcept {

@@ -12,7 +12,7 @@ pattern="(${search}|[!=]= )$phrase|$error_text\.${search}[^']|${search}[a-z_:]*_
 
 exempt=(
   runtime/engines/ runtime/store/sqlite/       # the engines' adapters
-  runtime/base/older_errors.cpp                # the fallback for older peers
+  runtime/durable/stored_cause_private.hpp     # reads the replies that 0.8 has stored
   runtime/config/document.cpp                  # rewords the errors of toml++, which have no codes
   runtime/dashboard/timeline_recorder.cpp      # selects log records, not errors
   runtime/durable/replaced_process_private.hpp # reads names from a cause that it has found by kind

@@ -32,8 +32,6 @@ result<std::string> call_crash_api(const cluster_config& config, const node_conf
   const auto got = body.empty() ? call->get() : call->post(body);
   if (!got) return got.error();
   if (got->status == 200) return got->body;
-  if (lacks_route(*got))
-    return error{errc::failed, "it runs an earlier release, which has no crash reports"};
   return error{errc::failed, refusal_in(*got)};
 }
 

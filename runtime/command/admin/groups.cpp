@@ -39,7 +39,7 @@ std::set<std::string> ranked_groups(const std::vector<node_groups>& nodes) {
 }
 
 std::string rank_text(const http::group_row& g) {
-  if (!g.is_hosted.value_or(true)) return "-";
+  if (!g.is_hosted) return "-";
   const std::string rank = std::to_string(g.rank);
   if (g.has_given_up) return rank + " (start failed)";
   return g.is_on_probation ? rank + " (on probation)" : rank;

@@ -18,14 +18,13 @@ int probe_health(const cluster_config& config, const std::string& name, bool liv
   // A DNS outage must not fail the liveness probes of all nodes.
   if (const auto at = detail::endpoint_of(node->http); at && at->wildcard())
     node->http = (at->host == "::" ? "[::1]:" : "127.0.0.1:") + std::to_string(at->port);
-  // Health is public. The token only makes a node of an earlier release name its cluster.
-  if (node->http_tls || !resolve(node->http_token)) node->http_token = {};
+  node->http_token = {};  // health is public
   // The node's own certificate comes first, so that one bad file fails the probes of one node.
   cluster_config own_first = config;
   for (node_config& each : own_first.nodes) each.roles.assign(each.name == name ? 1 : 0, "admin");
   auto call = reach(own_first, *node, live ? "/health/live" : "/health/ready");
   if (call) call->deadline = std::chrono::seconds{2};
-  const auto got = call ? call->probe() : result<http::response>{call.error()};
+  const auto got = call ? call->get() : result<http::response>{call.error()};
   if (!got) {
     to.err << name << ": " << sentence(got.error()) << '\n';
     return got.error().code() == errc::invalid ? exit_usage : exit_failed;

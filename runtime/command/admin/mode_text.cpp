@@ -42,11 +42,10 @@ std::string mode_table(const std::vector<node_row>& rows, const std::string& onl
   std::string notes;
   for (const node_row& row : rows) {
     const std::size_t rows_before = cells.size();
-    if (row.modes) add_mode_rows(row.name, *row.modes, only, cells);
+    add_mode_rows(row.name, row.modes, only, cells);
     if (cells.size() > rows_before) continue;
     notes += row.name + ": ";
     if (!row.trouble.empty()) notes += "no answer: " + printable(row.trouble);
-    else if (!row.modes) notes += older_release_text;
     else notes += only.empty() ? "declares no modes" : "does not declare this mode";
     notes += '\n';
   }

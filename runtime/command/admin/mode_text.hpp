@@ -11,9 +11,6 @@
 /// How `coppice mode` and `coppice status` show degraded modes. Pure.
 namespace coppice::command {
 
-inline constexpr std::string_view older_release_text =
-    "runs an older release, which has no degraded modes";
-
 /// The text itself, or quoted and escaped if it has control characters. Paths come from programs
 /// and their users, and must not reach a terminal as commands.
 std::string printable(std::string_view text);

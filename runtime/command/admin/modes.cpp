@@ -24,7 +24,7 @@ namespace {
 
 /// What became of an override on one node.
 struct override_delivery {
-  enum class state : std::uint8_t { taken, not_reached, superseded, older_release };
+  enum class state : std::uint8_t { taken, not_reached, superseded };
   state how;
   std::string why{};  ///< for `taken`: why it is not saved; may be empty
   bool declared = false;
@@ -37,9 +37,8 @@ std::string unknown_mode_error(const std::vector<node_row>& rows, const mode_req
   std::string silent;
   for (const node_row& row : rows) {
     if (!row.trouble.empty()) silent += (silent.empty() ? "" : ", ") + row.name;
-    if (!row.modes) continue;
-    for (const http::mode_row& m : row.modes->modes) declared.insert(m.name);
-    for (const http::override_row& o : row.modes->overrides)
+    for (const http::mode_row& m : row.modes.modes) declared.insert(m.name);
+    for (const http::override_row& o : row.modes.overrides)
       if (o.mode == request.name && (request.setting.empty() || request.setting == "auto"))
         return {};
   }
@@ -58,8 +57,7 @@ std::uint64_t next_override_stamp(const std::vector<node_row>& rows) {
       std::chrono::system_clock::now().time_since_epoch() / std::chrono::microseconds{1};
   auto stamp = static_cast<std::uint64_t>(std::max<std::int64_t>(now, 1));
   for (const node_row& row : rows)
-    if (row.modes)
-      for (const http::override_row& o : row.modes->overrides) stamp = std::max(stamp, o.stamp + 1);
+    for (const http::override_row& o : row.modes.overrides) stamp = std::max(stamp, o.stamp + 1);
   return stamp;
 }
 
@@ -67,7 +65,6 @@ override_delivery deliver_override(const cluster_config& config, const node_conf
                                    const node_row& row, const std::string& body) {
   using enum override_delivery::state;
   if (!row.trouble.empty()) return {not_reached, row.trouble};
-  if (!row.modes) return {older_release};
   const auto call = reach(config, node, "/api/mode");
   if (!call) return {not_reached, sentence(call.error())};
   const auto got = call->post(body);
@@ -97,8 +94,6 @@ int report_deliveries(const std::vector<node_row>& rows, const std::vector<overr
       to.out << node << ": mode " << request.name << " is set to " << request.setting
              << (d.declared ? "\n" : " (not declared on this node)\n");
       if (!d.why.empty()) to.err << node << ": warning: " << printable(d.why) << '\n';
-    } else if (d.how == older_release) {
-      to.err << node << ": " << older_release_text << '\n';
     } else {
       to.err << node << ": " << printable(d.why)
              << (spreads ? "; it will learn the override from its peers when it is connected\n"
@@ -149,8 +144,6 @@ int run_mode_command(const cluster_config& config, const mode_request& request,
   }
   if (!request.name.empty() || !request.setting.empty())
     if (const std::string why = unknown_mode_error(rows, request); !why.empty()) {
-      for (const node_row& row : rows)
-        if (answers(row) && !row.modes) to.err << row.name << ": " << older_release_text << '\n';
       to.err << why << '\n';
       return std::all_of(rows.begin(), rows.end(), answers) ? exit_usage : exit_failed;
     }

@@ -191,10 +191,8 @@ result<std::string> queues_table(std::string_view text) {
         std::replace_if(cells.back().begin() + 1, cells.back().end(), &shows_nothing, "?");
       if (has_lag) cells.back().push_back(lag_text(q));
       if (q.at("paused").as_bool()) below += paused_note(name);
-      const bool has_count = q.as_object().contains("partitions");  // an older node sends none
       if (missing > 0)
-        below += name + ": " + std::to_string(missing) + " of its " +
-                 (has_count ? count_in(q, "partitions") : "32") +
+        below += name + ": " + std::to_string(missing) + " of its " + count_in(q, "partitions") +
                  " partitions did not answer and are not counted\n";
       if (const auto* role = q.as_object().if_contains("missing_role"))
         below += name + ": no running node has its role '" + as_text(*role) + "'; start one\n";

@@ -127,10 +127,7 @@ result<std::vector<detail::build_description>> running_builds(const cluster_conf
   for (const node_config& node : config.nodes) {
     auto report = catalog_of(config, node, false);
     if (!report) {
-      const auto row = row_of(config, node);
-      if (row && row->build.empty())
-        return error{errc::failed, node.name + " runs an earlier release: upgrade it first"};
-      if (!row && !is_seen_running(look_at_all(config), node.name)) continue;
+      if (!row_of(config, node) && !is_seen_running(look_at_all(config), node.name)) continue;
       report = catalog_of(config, node, false);  // it may have just started
     }
     if (!report) return error{errc::failed, node.name + ": " + sentence(report.error())};
@@ -254,7 +251,6 @@ int list_state(const cluster_config& config, const std::string& group, const key
       {"group", group}, {"prefix", key_argument(search.prefix)}, {"limit", "5000"}};
   for (std::size_t i = 0; i < search.equal.size(); ++i)
     body["equal." + std::to_string(i + 1)] = key_argument(search.equal[i]);
-  // A node of an earlier release would ignore the values, but it lacks the second route.
   const char* const route = search.equal.empty() ? "/api/state/list" : "/api/state/find";
   std::string after;
   bool has_keys = false;

@@ -89,9 +89,7 @@ result<void> print_tail(const node_call& call, const std::string& node, bool as_
   });
   if (!end) return end.error();
   if (end->status != 200)
-    return error{
-        errc::failed,
-        refusal_in(*end) + (end->status == 404 && !lacks_route(*end) ? tail_path_hint : "")};
+    return error{errc::failed, refusal_in(*end) + (end->status == 404 ? tail_path_hint : "")};
   if (!out.good()) return error{errc::failed, "the output cannot be written"};
   if (!has_ended) return error{errc::stopped, "the node has stopped"};
   return {};

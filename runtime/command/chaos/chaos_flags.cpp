@@ -107,7 +107,7 @@ plan_options plan_in(const flags& given, const cluster_config& config, const up_
 /// Finds out before the first fault whether all of them are possible.
 void check_injectable(const plan_options& plan, const up_client& up) {
   if (!up.is_running()) reject("no `coppice up` runs this cluster here; start it first");
-  if (up.is_legacy()) reject("`coppice up` is of an older release; stop it and start it again");
+  if (const auto checked = up.check_protocol(); !checked) reject(sentence(checked.error()));
   const auto has = [&plan](fault_kind kind) {
     return std::find(plan.kinds.begin(), plan.kinds.end(), kind) != plan.kinds.end();
   };

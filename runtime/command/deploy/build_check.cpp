@@ -38,9 +38,10 @@ build_check::build_check(const cluster_config& config, const up_client& up,
     if (row.absent) continue;
     const auto entry = up.running_entry(row.name);
     auto report =
-        entry && !row.build.empty() ? catalog_of(config, *entry, false) : error{errc::not_found};
-    previous_[row.name] = report ? report->build : detail::infer_build(plan_.stored);
-    if (row.trouble.empty()) add_distinct(plan_.running, previous_[row.name]);
+        entry && row.trouble.empty() ? catalog_of(config, *entry, false) : error{errc::not_found};
+    if (report) add_distinct(plan_.running, previous_[row.name] = report->build);
+    else if (row.trouble.empty())
+      note_unchecked("the build that runs on ", row.name, report.error());
     const auto starts = [&row](const rolling_task& t) {
       return t.node == row.name && t.action != node_action::leave_down;
     };
@@ -64,7 +65,7 @@ host_plan build_check::plan_hosts(const std::vector<node_row>& rows,
   host_plan plan{.tasks = tasks, .knows_order = program_.empty()};
   for (std::size_t i = 0; i < rows.size(); ++i) {
     const node_row& row = rows[i];
-    planned_host node{row.name, config_.nodes[i].roles, row.roles};
+    planned_host node{row.name, config_.nodes[i].roles};
     node.is_stopped = row.absent || std::ranges::any_of(tasks, [&row](const rolling_task& task) {
                         return task.node == row.name && task.action == node_action::leave_down;
                       });
@@ -82,7 +83,7 @@ void build_check::accept_host_changes() {
 }
 
 up_context build_check::context_for(const node_config& node, const std::string& config_path) const {
-  return up_.manages(node) && !up_.is_legacy() ? up_.context() : current_context(config_path, {});
+  return up_.manages(node) ? up_.context() : current_context(config_path, {});
 }
 
 detail::catalog_report build_check::read_store(const std::string& config_path,
@@ -135,6 +136,11 @@ result<detail::build_description> build_check::describe(const up_context& contex
   return describe_program(context, node, settings_);
 }
 
+void build_check::note_unchecked(const char* what, const std::string& node, const error& why) {
+  std::string& names = unchecked_[sentence(why)];
+  names += (names.empty() ? what : ", ") + node;
+}
+
 void build_check::add_program(const up_context& context, const node_config& node,
                               const node_row& row) {
   // A program that hangs would take its whole timeout again for each node.
@@ -142,9 +148,9 @@ void build_check::add_program(const up_context& context, const node_config& node
                                                        : describe(context, node);
   if (!build && build.error().code() != errc::not_found && build.error().code() != errc::invalid)
     failed_programs_.emplace(node.program, build.error());
+  if (!build && build.error().code() == errc::denied) refusal_ = sentence(build.error());
   if (!build) {
-    std::string& names = unchecked_[sentence(build.error())];
-    names += (names.empty() ? "the program of " : ", ") + node.name;
+    note_unchecked("the program of ", node.name, build.error());
     has_failed_ = has_failed_ || build.error().code() != errc::not_found;
     plan_.knows_all_nodes = false;
     return;
@@ -153,9 +159,9 @@ void build_check::add_program(const up_context& context, const node_config& node
   std::error_code differs;
   if (up_.manages(node) && row.store_state == "available" && !build->store_file.empty() &&
       !std::filesystem::equivalent(build->store_file, row.store_location, differs))
-    changed_store_ = node.name + " would open " + build->store_file +
-                     ", which is not the store that it uses now (" + row.store_location +
-                     "): name that with an absolute `file` in [store]";
+    refusal_ = node.name + " would open " + build->store_file +
+               ", which is not the store that it uses now (" + row.store_location +
+               "): name that with an absolute `file` in [store]";
   if (auto groups = std::exchange(build->groups, {})) next_groups_[node.name] = std::move(*groups);
   add_distinct(plan_.next, std::move(*build));
 }
@@ -177,11 +183,9 @@ void build_check::print(const terminal& to, bool is_verbose) const {
   if (is_verbose || !would_harm())
     list(to.out, "warning: no rollback once the new build has written ", found_.prevents_rollback);
   if (is_verbose && !plan_.next.empty()) {
-    if (std::ranges::any_of(plan_.running, &detail::build_description::is_inferred))
-      to.out << "not checked: the events and replies that nodes of an earlier release exchange\n";
     list(to.out, "not checked: ", found_.unchecked);
     if (!plan_.on_brokers.empty())
-      to.out << "not checked: what earlier releases and other programs have left on brokers\n";
+      to.out << "not checked: what other programs have left on brokers\n";
     if (found_.prevents_rollback.empty() && !would_harm() && !has_failed_ && unchecked_.empty())
       to.out << "The new build can be rolled back.\n";
     list(to.out, "note: ", found_.old_versions);

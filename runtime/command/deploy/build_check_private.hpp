@@ -24,8 +24,9 @@ class build_check {
 
   /// `is_verbose`: also prints what is in order.
   void print(const terminal& to, bool is_verbose) const;
-  /// Empty unless a program would open another store file.
-  const std::string& changed_store() const noexcept { return changed_store_; }
+  /// Empty unless a program would open another store file, or speaks another protocol. No flag
+  /// overrides this.
+  const std::string& refusal() const noexcept { return refusal_; }
   /// Whether data that the running nodes can read would be unreadable.
   bool would_harm() const noexcept { return !found_.unreadable.empty(); }
   /// Whether a program would not start because of a value in `[app]`.
@@ -55,6 +56,7 @@ class build_check {
   detail::catalog_report read_store(const std::string& config_path,
                                     const std::vector<node_row>& rows);
   result<detail::build_description> describe(const up_context& context, node_config node);
+  void note_unchecked(const char* what, const std::string& node, const error& why);
   void add_program(const up_context& context, const node_config& node, const node_row& row);
   /// Replaces the catalog's entries for dropped events by those in a snapshot, if it can be read.
   void look_for_dropped_events(const std::vector<node_row>& rows);
@@ -73,7 +75,7 @@ class build_check {
   detail::deployment_findings found_;
   host_findings hosts_;
   detail::settings_report settings_;
-  std::string changed_store_;
+  std::string refusal_;
   bool has_failed_ = false, has_store_file_ = false;
 };
 

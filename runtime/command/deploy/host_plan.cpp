@@ -72,7 +72,6 @@ class host_check {
       else if (plan_.knows_order) check_hand_over(path, group);
     }
     check_dropped_groups();
-    for (const planned_host& node : plan_.nodes) warn_of_unknown_roles(node);
     return std::move(found_);
   }
 
@@ -89,17 +88,13 @@ class host_check {
   }
 
   void read_running_nodes() {
-    std::vector<node_groups> reports;
-    for (const planned_host& node : plan_.nodes)
-      if (node.running) reports.push_back({node.name, {}, *node.running});
-    for (const node_groups& node : reports) {
-      const std::set<std::string> hosted = paths_hosted_by(node, reports);
+    for (const planned_host& node : plan_.nodes) {
+      if (!node.running) continue;
       process_groups& groups = before_[node.name];
-      for (const http::group_row& row : node.report.groups)
-        if (!belongs_to_other_group(row, node.report))
-          groups[row.path] = {hosted.contains(row.path), row.role, row.is_singleton,
-                              row.is_added_later};
-      if (node.report.draining) drained_.insert(node.name);
+      for (const http::group_row& row : node.running->groups)
+        if (!belongs_to_other_group(row, *node.running))
+          groups[row.path] = {row.is_hosted, row.role, row.is_singleton, row.is_added_later};
+      if (node.running->draining) drained_.insert(node.name);
     }
   }
 
@@ -153,8 +148,6 @@ class host_check {
     const std::string role = is_consumed_elsewhere ? "" : group.role.value_or("");
     // A router of `cluster::group` has no role either.
     if (hosts.empty() && role.empty()) return;
-    // Release 0.7 does not tell whether it consumes a queue, so its hosts may have been a guess.
-    if (is_consumed_elsewhere && all_before_.contains(path) && !all_before_.at(path).role) return;
     if (has_untouched_node(role, [](const planned_host& x) { return !x.running && !x.is_stopped; }))
       return;  // that node does not answer, and may host the group
     const std::string subject = "the group " + group_with_role(path, role);
@@ -228,20 +221,6 @@ class host_check {
       if (hosts.size() > 1) paths.insert(path);
     }
     return paths;
-  }
-
-  /// Release 0.7 and earlier tell neither in a report nor in a description which role a group has.
-  void warn_of_unknown_roles(const planned_host& node) {
-    if (!is_started(node) || !node.running || node.next) return;
-    const auto is_unknown = [](const http::group_row& row) { return !row.is_hosted.has_value(); };
-    if (std::ranges::none_of(node.running->groups, is_unknown)) return;
-    for (const std::string& role : node.running_roles)
-      if (std::ranges::none_of(plan_.nodes, [&role](const planned_host& other) {
-            return !other.is_stopped && has_role(other.roles, role);
-          }))
-        found_.warnings.insert("no running node keeps the role '" + role +
-                               "', and nodes of an earlier release do not tell whether a group "
-                               "needs it");
   }
 
   const host_plan& plan_;

@@ -17,7 +17,6 @@ namespace coppice::command {
 struct planned_host {
   std::string name;
   std::vector<std::string> roles{};  ///< in the file
-  std::vector<std::string> running_roles{};  ///< with which it was started
   std::optional<http::group_report> running{};  ///< none: it does not answer
   /// The groups of the program that it will run. None: that has not described them.
   std::optional<std::vector<detail::declared_group>> next{};

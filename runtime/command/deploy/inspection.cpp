@@ -121,8 +121,7 @@ result<detail::build_description> describe_program(const up_context& context,
   if (!process) return error{errc::not_found, sentence(process.error())};
   const std::string file = program_file(context, *process);
   if (!file_contains(file, detail::describe_variable) && !file_contains(file, "libcoppice_shared"))
-    return error{errc::not_found,
-                 file + " is of an earlier release, or a script, or does not link Coppice itself"};
+    return error{errc::not_found, file + " is a script, or does not link Coppice itself"};
   const scratch_directory scratch;
   if (scratch.path.empty()) return file_error("$TMPDIR", "create a directory");
   std::error_code ignored;
@@ -145,6 +144,12 @@ result<detail::build_description> describe_program(const up_context& context,
   if (!said.errors.empty()) return error{errc::invalid, "it refuses its [app] settings"};
   std::ostringstream bytes;
   bytes << std::ifstream{scratch.path + '/' + detail::description_file, std::ios::binary}.rdbuf();
+  std::uint32_t protocol = 1;
+  std::ifstream{scratch.path + '/' + detail::protocol_file} >> protocol;
+  if (!bytes.str().empty() && protocol != detail::protocol_version)
+    return error{errc::denied, detail::protocol_difference(file, protocol, "this command") +
+                                   "; a rolling restart cannot change the protocol, so " +
+                                   detail::full_stop_advice};
   auto report = detail::decode_report(bytes.str());
   if (report && report->failure.empty()) return std::move(report->build);
   output.resize(output.find_last_not_of('\n') + 1);
@@ -183,13 +188,13 @@ detail::catalog_report read_stored_schemas(const cluster_config& config, const u
     if (row.store_location.empty()) continue;
     location = row.store_location;
     const auto node = up.running_entry(row.name);
-    if (!node || row.build.empty() || scans.is_forced) continue;
+    if (!node || scans.is_forced) continue;
     auto report = catalog_of(config, *node, true);
     if (!report) continue;
     known = std::move(*report);
     why =
-        "its catalog may lack what an earlier release has written, until a node has finished its "
-        "own scan; the nodes' logs say more";
+        "its catalog is incomplete until a node has finished its own scan; the nodes' logs say "
+        "more";
     if (known.stored.is_complete) return known;
   }
   if (location.empty() && is_known_to_have_none) return {.stored = {.is_complete = true}};

@@ -13,7 +13,8 @@
 namespace coppice::command {
 
 /// Runs the node's program as far as its builders. `not_found`: it cannot describe itself, or does
-/// not exist. `invalid`: it refuses its `[app]` settings. Adds what it says of them to `settings`.
+/// not exist. `denied`: it speaks another protocol. `invalid`: it refuses its `[app]` settings.
+/// Adds what it says of them to `settings`.
 result<detail::build_description> describe_program(const up_context& context,
                                                    const node_config& node,
                                                    detail::settings_report& settings);

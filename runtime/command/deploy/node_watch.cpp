@@ -19,13 +19,8 @@ node_watch::node_watch(const cluster_config& config, const up_client& up,
   const std::vector<node_row> rows = up_.survey().rows;
   baseline_.lifetime = sample(rows);
   baseline_.recent = increase(first, baseline_.lifetime);
-  for (const node_row& row : rows) {
+  for (const node_row& row : rows)
     baseline_.unreadable.insert(row.unreadable.begin(), row.unreadable.end());
-    if (baseline_.lifetime.contains(row.name) && baseline_.lifetime[row.name].reports_starts)
-      continue;
-    baseline_.missing.insert(baseline_.missing.end(), row.missing.begin(), row.missing.end());
-    baseline_.missing.insert(baseline_.missing.end(), row.reasons.begin(), row.reasons.end());
-  }
 }
 
 cluster_counters node_watch::sample(const std::vector<node_row>& rows) const {

@@ -70,7 +70,9 @@ int check_program(const cluster_config& config, const std::string& config_path,
     to.err << row->name << ": " << row->trouble << '\n';
     return exit_failed;
   }
-  if (const auto same = check_store(config, config_path, rows, up.running_store()); !same) {
+  auto same = check_protocols(rows);
+  if (same) same = check_store(config, config_path, rows);
+  if (!same) {
     to.err << sentence(same.error()) << '\n';
     return exit_failed;
   }
@@ -85,6 +87,10 @@ int check_program(const cluster_config& config, const std::string& config_path,
   }
   if (is_down) to.out << "No node answers, so only the store can be checked." << std::endl;
   build_check check{config, up, config_path, rows, *tasks, {&to.err, request.scans_store}, program};
+  if (!check.refusal().empty()) {
+    to.err << check.refusal() << '\n';
+    return exit_failed;
+  }
   if (request.accepts_outage) check.accept_host_changes();
   if (is_down && check.lacks_only_store()) {
     check.print(to, false);

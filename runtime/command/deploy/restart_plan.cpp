@@ -28,6 +28,7 @@ bool address_has_changed(const std::string& from, const std::string& to) {
 }
 
 result<void> check_running_nodes(const cluster_config& file, const cluster_survey& survey) {
+  if (auto same = check_protocols(survey.rows); !same) return same;
   std::string moved;
   for (std::size_t i = 0; i < survey.rows.size(); ++i) {
     if (survey.rows[i].is_foreign) return error{errc::failed, survey.rows[i].trouble};

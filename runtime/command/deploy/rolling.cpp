@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/deploy/rolling.hpp>
 
-#include <coppice/runtime/base/older_errors_private.hpp>
-
 #include <algorithm>
 #include <utility>
 
@@ -33,11 +31,6 @@ std::size_t dependency_outages(const node_row& node) {
 }
 
 }  // namespace
-
-bool is_held_back(const node_row& node) {
-  if (node.held_back) return *node.held_back;
-  return !node.reasons.empty() && detail::older_errors::says_held_back(node.reasons.front());
-}
 
 bool has_member(const node_row& node, const std::string& name) {
   return std::any_of(node.opinions.begin(), node.opinions.end(),
@@ -142,7 +135,7 @@ rolling::step rolling::await_start(const std::vector<node_row>& all, time_point 
     return fail(name + " has started with another store, " + row->store_location +
                 ", and its data is still in " + row_before_.store_location);
   // Its peers need a moment to find out that they cannot read the data either.
-  if (!is_new || !is_held_back(*row)) held_since_ = now;
+  if (!is_new || !row->held_back) held_since_ = now;
   else if (now - held_since_ >= std::chrono::seconds{4})
     return fail(name + ": " + row->reasons.front());
   std::string missing = what_is_missing(expected_of(all));

@@ -83,9 +83,6 @@ class rolling {
   bool stopping_ = false;
 };
 
-/// Whether the node stays unready because its build cannot read stored data.
-bool is_held_back(const node_row& node);
-
 /// Whether `name` is in the file that the node was started with.
 bool has_member(const node_row& node, const std::string& name);
 

@@ -63,6 +63,10 @@ class restart_command {
   int run(const build_check& check, const restart_request& request);
   /// `advice` is printed unless the restarted nodes are rolled back.
   int give_up(const build_check& check, const std::string& why, const std::string& advice);
+  /// Otherwise, the next crash of a node would deploy the build that was refused.
+  void pin_builds() const {
+    for (const node_row& row : before_) up_.pin_build(row.name, false);
+  }
   void admit_held_node(const std::vector<node_row>& rows) const;
   result<void> check_groups_stay() const;
   bool file_is_unchanged() const;
@@ -85,13 +89,15 @@ result<void> restart_command::prepare(const std::vector<std::string>& names, boo
   if (const auto nodes = chosen(config_, names); !nodes) return nodes.error();
   const cluster_survey survey = up_.survey();
   before_ = survey.rows;
+  if (auto same = check_protocols(before_); !same) return same;
+  if (auto same = up_.check_protocol(); !same) return same;
   for (std::size_t i = 0; i < before_.size(); ++i)
     if (const auto call = reach(config_, config_.nodes[i], "/"); !call && !before_[i].is_skipped())
       return error{errc::failed, before_[i].name + ": " + sentence(call.error())};
   to_.out << skipped_nodes_text(survey, names) << std::flush;
   auto tasks = plan_restart(config_, survey, names, accept_outage);
   if (!tasks) return tasks.error();
-  if (const auto checked = check_store(config_, path_, survey.rows, up_.running_store()); !checked)
+  if (const auto checked = check_store(config_, path_, survey.rows); !checked)
     return error{errc::failed, sentence(checked.error())};
   tasks_ = std::move(*tasks);
   for (rolling_task& task : tasks_) {
@@ -125,7 +131,7 @@ result<void> restart_command::check_groups_stay() const {
     if (!node) continue;
     const auto now = await_peer_groups(config_, *node, removed);
     if (!now) continue;  // a broken node can be removed
-    if (const std::string paths = only_here(now->groups, now->hosted, removed); !paths.empty())
+    if (const std::string paths = only_here(*now, paths_hosted_by(*now), removed); !paths.empty())
       return error{errc::failed, "without " + name + " no running node serves " + paths +
                                      ": add its replacement first, or confirm with --yes"};
   }
@@ -182,8 +188,9 @@ int restart_command::verify(const std::vector<std::string>& named) const {
 int restart_command::check_and_run(const restart_request& request) {
   build_check check{config_, up_, path_, before_, tasks_, {&to_.err, request.scans_store}};
   if (request.accepts_outage) check.accept_host_changes();
-  if (!check.changed_store().empty()) {
-    to_.err << check.changed_store() << "\nNo node was touched.\n";
+  if (!check.refusal().empty()) {
+    if (!request.only_checks) pin_builds();
+    to_.err << check.refusal() << "\nNo node was touched.\n";
     return exit_failed;
   }
   check.print(to_, request.only_checks);
@@ -191,7 +198,7 @@ int restart_command::check_and_run(const restart_request& request) {
   const bool is_readable = !check.would_harm() || request.accepts_unreadable;
   if (!check.has_bad_settings() && is_readable && !check.endangers_groups())
     return run(check, request);
-  for (const node_row& row : before_) up_.pin_build(row.name, false);  // or a crash would deploy it
+  pin_builds();
   to_.err << "No node was touched. "
           << (check.has_bad_settings() ? "Correct the cluster file.\n"
               : is_readable            ? "To restart anyway, confirm with --yes.\n"
@@ -214,7 +221,7 @@ int restart_command::give_up(const build_check& check, const std::string& why,
 void restart_command::admit_held_node(const std::vector<node_row>& rows) const {
   for (const node_row& row : rows)
     if (const auto node = node_named(config_, row.name);
-        node && row.name == current_ && is_held_back(row))
+        node && row.name == current_ && row.held_back)
       post(config_, *node, "/api/accept", "node", row.name,
            "serves although it cannot read all data", to_);
 }

@@ -2,13 +2,11 @@
 #include <coppice/runtime/command/deploy/watch_rules.hpp>
 
 #include <coppice/actors/detail/failure_type_private.hpp>
-#include <coppice/runtime/base/older_errors_private.hpp>
 
 #include <algorithm>
 #include <cmath>
 #include <cstddef>
 #include <cstdlib>
-#include <optional>
 #include <sstream>
 
 namespace coppice::command {
@@ -28,13 +26,11 @@ outcome_counts sum_of(const cluster_counters& all, counts_member what, const std
     if (!node.empty() && name != node) continue;
     sum.all += (counters.*what).all;
     sum.failed += (counters.*what).failed;
-    sum.unclassified += (counters.*what).unclassified;
   }
   return sum;
 }
 
 double share_of(outcome_counts x) { return x.all > 0 ? x.failed / x.all : 0; }
-double highest_share_of(outcome_counts x) { return share_of({x.all, x.failed + x.unclassified}); }
 std::string rounded(double x) { return std::to_string(std::llround(x)); }
 
 const char* unit_of(counts_member what) {
@@ -56,10 +52,9 @@ std::string judge_share(const watch_baseline& before, const cluster_counters& wa
     for (const cluster_counters* const period :
          {&before.recent, needs_lifetime ? &before.lifetime : &before.recent}) {
       const outcome_counts then = sum_of(*period, what, of);
-      const double share = highest_share_of(then),
+      const double share = share_of(then),
                    usual = std::max(
-                       share,
-                       std::min(highest_share_of(sum_of(before.lifetime, what, of)), share_margin));
+                       share, std::min(share_of(sum_of(before.lifetime, what, of)), share_margin));
       const double variance =
           usual * (1 - usual) * (1 / now.all + (then.all > 0 ? 1 / then.all : 0));
       if (share_of(now) <= share + margin + 3 * std::sqrt(variance)) return {};
@@ -91,11 +86,7 @@ bool has_failed_to_start(const watch_baseline& before, const std::string& group)
   const auto has_streak = [&group](const auto& node) {
     return node.second.failing_starts.contains(group);
   };
-  const auto names_group = [&group](const std::string& text) {
-    return detail::older_errors::says_start_failed(text, group);
-  };
-  return std::ranges::any_of(before.lifetime, has_streak) ||
-         std::ranges::any_of(before.missing, names_group);
+  return std::ranges::any_of(before.lifetime, has_streak);
 }
 
 /// The value of the first label in a line of `/metrics`. Empty if it has none.
@@ -115,8 +106,6 @@ std::string first_label(std::string_view line) {
 watched_counters read_counters(std::string_view metrics) {
   watched_counters found;
   std::map<std::string, double> failures;  // by kind
-  std::optional<double> crashed_requests;
-  outcome_counts accepted;  // TCP connections, as release 0.6 counts them
   std::istringstream lines{std::string{metrics}};
   for (std::string line; std::getline(lines, line);) {
     const std::string name = line.substr(0, line.find_first_of("{ "));
@@ -126,32 +115,20 @@ watched_counters read_counters(std::string_view metrics) {
       if (is_failure) in.failed += value;
     };
     if (name == "coppice_uptime_seconds") found.seconds = value;
-    if (name == "coppice_crashes_total") found.crashes = value;
     if (name == "coppice_http_responses_total")
       count(found.responses, line.find("code=\"5") != std::string::npos);
     if (name == "coppice_queue_handled_total") count(found.deliveries, false);
     if (name == "coppice_queue_failures_total") count(found.deliveries, true);
-    if (name == "coppice_http_frames_total") {
-      count(found.frames, false);
-      if (first_label(line) == "error") found.frames.unclassified = value;
-    }
+    if (name == "coppice_http_frames_total") count(found.frames, false);
     if (name == "coppice_tcp_starts_total")
       count(found.connections, line.find("outcome=\"failed\"") != std::string::npos);
-    if (name == "coppice_tcp_closed_total" && !first_label(line).empty())
-      count(accepted, line.find("reason=\"start_failed\"") != std::string::npos);
     if (name == "coppice_failures_total") failures[first_label(line)] = value;
-    if (name == "coppice_consumer_requests_crashed_total") crashed_requests = value;
+    if (name == "coppice_consumer_requests_crashed_total") found.crashed_requests = value;
     if (name == "coppice_unreadable_messages_total") found.unreadable = value;
     if (name == "coppice_failing_starts") found.failing_starts[first_label(line)] = value;
   }
-  if (!failures.contains(std::string{traits_of(detail::failure_type::connection).name}))
-    found.connections = {.all = accepted.all, .unclassified = accepted.failed};
-  if (failures.empty()) return found;  // the node runs an earlier release
   found.crashes = failures[std::string{traits_of(detail::failure_type::crash).name}];
   found.extra_retries = failures[std::string{traits_of(detail::failure_type::extra_retry).name}];
-  // Release 0.5 does not count them.
-  found.crashed_requests = crashed_requests.value_or(found.extra_retries);
-  found.reports_starts = true;
   found.frames = {found.frames.all,
                   failures[std::string{traits_of(detail::failure_type::frame).name}]};
   return found;
@@ -159,7 +136,7 @@ watched_counters read_counters(std::string_view metrics) {
 
 cluster_counters increase(const cluster_counters& from, const cluster_counters& to) {
   const auto minus = [](outcome_counts a, outcome_counts b) {
-    return outcome_counts{a.all - b.all, a.failed - b.failed, a.unclassified - b.unclassified};
+    return outcome_counts{a.all - b.all, a.failed - b.failed};
   };
   cluster_counters all;
   for (const auto& [name, now] : to) {

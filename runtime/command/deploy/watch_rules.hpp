@@ -13,8 +13,6 @@ namespace coppice::command {
 
 struct outcome_counts {
   double all = 0, failed = 0;
-  /// Errors that may be the client's fault. They excuse later failures, but are no evidence.
-  double unclassified = 0;
 };
 
 /// A node's counters since it started, or their increase.
@@ -29,7 +27,6 @@ struct watched_counters {
   double extra_retries = 0;  ///< that have failed
   double crashed_requests = 0;  ///< of the handlers of deliveries
   double unreadable = 0;  ///< deliveries whose messages its build cannot read
-  bool reports_starts = false;  ///< false: it runs a release without `failing_starts`
   outcome_counts connections{};  ///< the starts of the actors of its accepted TCP connections
 
   double traffic() const noexcept {
@@ -48,8 +45,6 @@ cluster_counters increase(const cluster_counters& from, const cluster_counters& 
 struct watch_baseline {
   cluster_counters lifetime{}, recent{};
   std::set<std::string> unreadable{};  ///< groups
-  /// The texts about children that did not run, from the nodes without `reports_starts`.
-  std::vector<std::string> missing{};
 };
 
 /// What to subtract from the later counters of the restarted `node`, given those at the moment when

@@ -42,7 +42,7 @@ int start_failed(const error& why, const terminal& to) {
   return refused(why, to, why.code() == errc::later ? exit_failed : exit_usage);
 }
 
-/// Shows that a process which cannot serve yet is alive. `coppice up` of every release takes a
+/// Shows that a process which cannot serve yet is alive. `coppice up` takes a
 /// closed connection for a response, and nodes reconnect and keep their requests.
 void close_waiting_connections(int listening) {
   constexpr int max_closed = 1'000;

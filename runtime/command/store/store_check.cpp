@@ -30,30 +30,6 @@ std::string store_location_in(const cluster_config& config, const std::string& c
                                   : detail::redacted(config.store.url);
 }
 
-/// Older nodes do not name their store. Two changes are still evident: `up` has started them with
-/// another [store], or the default file is being served.
-result<void> check_older_nodes(cluster_config config, const std::string& config_path,
-                               const std::optional<store_config>& started_with) {
-  const std::string wanted = store_location_in(config, config_path);
-  if (started_with) {
-    config.store = *started_with;
-    const std::string in_use = store_location_in(config, config_path);
-    if (in_use == wanted) return {};
-    return error{errc::invalid, "[store] has changed from " + in_use + " to " + wanted +
-                                    ", and nodes of an older release cannot tell whether that is "
-                                    "the same store: upgrade them first. " +
-                                    how_to_migrate};
-  }
-  config.store = {};
-  const std::string usual = store_file(config, config_path);
-  std::error_code failed;
-  if (!std::filesystem::exists(usual, failed) || std::filesystem::equivalent(usual, wanted, failed))
-    return {};
-  if (store::framed_connection{store::dial(store::socket_of(usual))}.is_open())
-    return store_changed(wanted, usual);
-  return {};
-}
-
 /// An unchanged path names another file once a symbolic link in it has moved.
 result<void> check_same_file(const cluster_config& config, const std::string& config_path,
                              const node_row& user) {
@@ -126,8 +102,7 @@ std::string data_argument(const cluster_config& config, const std::string& in_us
 }
 
 result<void> check_store(cluster_config config, const std::string& config_path,
-                         const std::vector<node_row>& nodes,
-                         const std::optional<store_config>& started_with) {
+                         const std::vector<node_row>& nodes) {
   const auto first = [&nodes](const auto& matches) -> const node_row* {
     const auto found = std::find_if(nodes.begin(), nodes.end(), matches);
     return found == nodes.end() ? nullptr : &*found;
@@ -140,12 +115,7 @@ result<void> check_store(cluster_config config, const std::string& config_path,
   };
   const node_row* user = first(reaches);
   if (!user) user = first(has_used);
-  if (!user) {
-    const auto is_older = [](const node_row& r) {
-      return r.trouble.empty() && r.store_state.empty() && r.config_digest.empty();
-    };
-    return first(is_older) ? check_older_nodes(config, config_path, started_with) : result<void>{};
-  }
+  if (!user) return {};
   if (auto same = check_same_shards(config.store.shards, *user); !same) return same;
   if (auto found = check_changed_shards(config, *user); !found) return found;
   if (auto current = check_is_no_stale_clone(config, nodes); !current) return current;

@@ -19,8 +19,7 @@ std::string data_argument(const cluster_config& config, const std::string& in_us
 /// reaches its store. Creates no store. `started_with`: the running nodes' [store], if `coppice up`
 /// knows it.
 result<void> check_store(cluster_config config, const std::string& config_path,
-                         const std::vector<node_row>& nodes,
-                         const std::optional<store_config>& started_with = {});
+                         const std::vector<node_row>& nodes);
 
 /// Fails if a restarted node could not become ready, because it must first write to a full server.
 result<void> check_store_has_space(const cluster_config& config,

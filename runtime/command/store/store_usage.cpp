@@ -53,7 +53,6 @@ result<store::usage> ask_servers_for_users(const store::server_options& common,
     const std::string where = detail::redacted(urls[i]) + ": ";
     for (const std::string& finding : found->certain) all.certain.insert(where + finding);
     for (const std::string& finding : found->possible) all.possible.insert(where + finding);
-    all.may_go_unseen = all.may_go_unseen || found->may_go_unseen;
   }
   return all;
 }

@@ -57,7 +57,6 @@ function whySilent(member) {
 }
 
 export function statusOf(cluster, node) {
-  if (node.status === 'unsupported') return 'earlier release';
   if (node.status === 'slow') return 'not responding';
   if (!node.summary)
     return opinionOf(servingNode(cluster), node) === 'left' ? 'left' : 'unreachable';
@@ -108,7 +107,7 @@ export function problems(cluster) {
   const found = [];
   for (const node of cluster.nodes) {
     const status = statusOf(cluster, node);
-    if (status === 'ready' || status === 'earlier release') continue;
+    if (status === 'ready') continue;
     const fact = `${node.name} ${status === 'left' ? 'has' : 'is'} ${status}`;
     const reason = node.summary
       ? node.summary.reasons.join('; ')
@@ -141,7 +140,6 @@ export function problems(cluster) {
     for (const [text, rows] of texts)
       found.push({tone: 'warning', text: `${text} (${nodesOf(rows)})`, view});
   };
-  report(s => (s.problems ? [] : s.degraded));  // a node of release 0.3
   for (const view of [undefined, 'groups', 'queues', 'timeline'])
     report(s => (s.problems ?? []).filter(p => viewFor[p.kind] === view).map(p => p.text), view);
   report(s => s.missing, 'tree');

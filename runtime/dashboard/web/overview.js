@@ -43,13 +43,10 @@ function charts(cluster, {samples}, chosen) {
   const source = latencies.some(([key]) => key === chosen) ? chosen : servesHttp ? 'http' : 'turn';
   const counts = (title, unit, series) =>
     chart({title, tools: muted(unit), samples, series, format: format.short});
-  // Nodes of release 0.5 count neither messages nor actors.
-  const older = cluster.nodes.filter(({summary}) => summary && !('actors' in summary.gauges));
-  const without = older.length > 0 ? `, without ${format.plural(older.length, 'older node')}` : '';
   return h(
     'div.charts',
-    counts('Messages', `per second${without}`, [['Handled', 'messages']]),
-    counts('Actors', `of the application${without}`, [['Running', 'actors']]),
+    counts('Messages', 'per second', [['Handled', 'messages']]),
+    counts('Actors', 'of the application', [['Running', 'actors']]),
     counts('Throughput', 'per second', [
       ['HTTP responses', 'http_responses'],
       ['Queue deliveries', 'deliveries'],

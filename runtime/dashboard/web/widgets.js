@@ -8,7 +8,7 @@ import {icon} from './icons.js';
 const tones = {
   good: ['up', 'ready', 'running', 'available', 'ok', 'served', 'leader', 'follower'],
   bad: ['unreachable', 'not live', 'full', 'mismatch', 'parked', 'not served'],
-  neutral: ['left', 'absent', 'unknown', 'stopped', 'off', 'earlier release'],
+  neutral: ['left', 'absent', 'unknown', 'stopped', 'off'],
 };
 
 export function toneOf(status) {

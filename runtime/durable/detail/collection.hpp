@@ -31,7 +31,7 @@ std::vector<collection_spec> collection_specs(const std::tuple<Cs...>* all) {
       [](const Cs&... each) { return std::vector{collection_traits<Cs>::spec_of(each)...}; }, *all);
 }
 
-/// Actors of earlier releases may have any other member named `collections`.
+/// Ignores any other member named `collections`.
 template <class T>
 void add_collections_of([[maybe_unused]] std::vector<collection_spec>& to) {
   if constexpr (requires { detail::collection_specs(&T::collections); })

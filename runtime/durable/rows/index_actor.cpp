@@ -174,7 +174,7 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
   /// The `next` of a page that covers the first `count` rows of the scan.
   std::string token_after(row_scan& scan, std::size_t count) const {
     if (!scan.has_more() && count == scan.rows().size()) return {};
-    return page_token(index_, scan.rows()[count - 1].key, witness_.needs_plain_tokens);
+    return page_token(index_, scan.rows()[count - 1].key);
   }
 
   task<removed_fields> read_removed_fields(const store_session& session) {
@@ -287,6 +287,8 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
 
   /// False: there is nothing more to do now.
   task<bool> step(index_part& part) {
+    // The peers that use the index cannot pass their trust on, and a reset would interrupt them.
+    if (context_of(*cell_).gives_way) co_return false;
     const store_session session = store_session::on_shard(*cell_, part.shard, longest_wait);
     const index_witness::view seen = peers(part);
     const tick asked_at = cell_->now();

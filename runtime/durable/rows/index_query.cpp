@@ -11,21 +11,17 @@ namespace coppice::detail {
 
 namespace {
 
-constexpr std::string_view plain_token_digits = "0123456789abcdef",
-                           checked_token_digits = "ghijklmnopqrstuv";
+constexpr std::string_view token_digits = "ghijklmnopqrstuv";
 constexpr std::size_t token_checksum_bytes = 4;
 
-/// The key of the row that a token of either form names. Empty: it is damaged.
+/// The key of the row that a token names. Empty: it is damaged.
 std::string row_in_token(const declared_index& of, std::string_view token) {
   constexpr std::size_t longest = 3'000 + 2 * token_checksum_bytes;
-  const bool is_plain = plain_token_digits.find(token.front()) != std::string_view::npos;
-  const std::string_view digits = is_plain ? plain_token_digits : checked_token_digits;
-  const std::size_t checksum_size = is_plain ? 0 : 2 * token_checksum_bytes;
   if (token.size() > longest) return {};
   std::string key = of.prefix;
-  for (std::size_t at = 0; at + 1 + checksum_size < token.size(); at += 2)
-    key += static_cast<char>(digits.find(token[at]) * 16 + digits.find(token[at + 1]));
-  return page_token(of, key, is_plain) == token ? key : std::string{};
+  for (std::size_t at = 0; at + 1 + 2 * token_checksum_bytes < token.size(); at += 2)
+    key += static_cast<char>(token_digits.find(token[at]) * 16 + token_digits.find(token[at + 1]));
+  return page_token(of, key) == token ? key : std::string{};
 }
 
 double ordered_number(std::string_view bytes) {
@@ -77,16 +73,15 @@ std::pair<std::string, std::string> rows_for_query(const declared_index& of,
   return {std::max(from, last + '\0'), to};
 }
 
-std::string page_token(const declared_index& of, std::string_view row_key, bool is_plain) {
+std::string page_token(const declared_index& of, std::string_view row_key) {
   std::string bytes{row_key.substr(of.prefix.size())};
   const std::uint64_t checksum = route_hash(row_key);
-  for (std::size_t i = 0; !is_plain && i < token_checksum_bytes; ++i)
+  for (std::size_t i = 0; i < token_checksum_bytes; ++i)
     bytes += static_cast<char>(checksum >> (8 * i));
-  const std::string_view digits = is_plain ? plain_token_digits : checked_token_digits;
   std::string text;
   for (const char c : bytes) {
-    text += digits[static_cast<unsigned char>(c) / 16];
-    text += digits[static_cast<unsigned char>(c) % 16];
+    text += token_digits[static_cast<unsigned char>(c) / 16];
+    text += token_digits[static_cast<unsigned char>(c) % 16];
   }
   return text;
 }

@@ -12,8 +12,7 @@ std::pair<std::string, std::string> rows_for_query(const declared_index& of,
                                                    const find_keys& query);
 
 /// The `after` that continues behind this row: the rest of its key and a checksum, in the digits
-/// `g` to `v`. With `is_plain` it has the form of release 0.4, which is hexadecimal and has no
-/// checksum. The forms share no character, so a damaged token of one is no token of the other.
-std::string page_token(const declared_index& of, std::string_view row_key, bool is_plain);
+/// `g` to `v`.
+std::string page_token(const declared_index& of, std::string_view row_key);
 
 }  // namespace coppice::detail

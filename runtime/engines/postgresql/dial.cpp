@@ -62,7 +62,6 @@ result<libpq_connection> start_dialling(const server_options& to, const server_a
   };
   const std::string timeout_ms = std::to_string(reply_timeout.count()),
                     connect_seconds = std::to_string(default_connect_timeout.count());
-  // `list_users` recognises earlier releases by the plain name "coppice".
   const std::string application = ("coppice/" + to.cluster).substr(0, max_application_name);
   // The URL overrides the options before `dbname`, and is overridden by those after it.
   set("application_name", application.c_str());

@@ -44,13 +44,7 @@ class usage_check {
   static constexpr std::chrono::milliseconds watch_time = 3 * probe_interval, sample_interval{20};
 
   /// The columns of `list_users`.
-  enum column : std::uint8_t {
-    description,
-    is_waiting,
-    is_in_transaction,
-    is_attributed,
-    is_recent
-  };
+  enum column : std::uint8_t { description, is_waiting, is_in_transaction };
 
   result<void> hold_requests() {
     const auto held = server_.execute(
@@ -77,7 +71,6 @@ class usage_check {
                               " has a transaction open on this store; if its client is dead, end "
                               "it with pg_terminate_backend");
     if (found_.certain.empty()) return why;
-    found_.may_go_unseen = true;
     return found_;
   }
 
@@ -99,14 +92,9 @@ class usage_check {
     const rows& users = listed->back();
     for (int i = 0; i < users.count(); ++i) {
       const std::string backend{users.bytes(i, description)};
-      if (users.number(i, is_waiting) != 0 && users.number(i, is_recent) == 0)
-        found_.may_go_unseen = true;
       if (users.number(i, is_waiting) != 0)
         found_.certain.insert(backend + " is sending requests to this store");
-      else if (users.number(i, is_attributed) != 0)
-        found_.possible.insert(backend + " belongs to this cluster, but may be paused or dead");
-      else
-        found_.possible.insert(backend + " is of release 0.6 or earlier; its cluster is unknown");
+      else found_.possible.insert(backend + " belongs to this cluster, but may be paused or dead");
     }
     return {};
   }

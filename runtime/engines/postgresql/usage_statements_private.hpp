@@ -27,11 +27,9 @@ inline constexpr statement lock_out_readers{R"(
 /// Without this, a transaction keeps its first view of `pg_stat_activity`.
 inline constexpr statement refresh_activity{"SELECT pg_stat_clear_snapshot()"};
 
-/// The other backends of this database that have or await one of the locks, or that have the
-/// application name of releases up to 0.6, to which PgBouncer can append an address. Returns a
-/// description; whether a request waits; whether a transaction has a lock; whether the backend
-/// belongs to this cluster; whether it has the name of a later release. The address of another
-/// role's client is null.
+/// The other backends of this database that have or await one of the locks. Returns a description;
+/// whether a request waits; whether a transaction has a lock. The address of another role's client
+/// is null.
 inline constexpr statement list_users{R"sql(
   WITH locks AS MATERIALIZED (
     SELECT pid, bool_or(NOT granted AND mode = 'ShareLock') AS waits,
@@ -43,10 +41,8 @@ inline constexpr statement list_users{R"sql(
     GROUP BY pid)
   SELECT format('backend %s (role %s, application %L%s)',
       pid, usename, application_name, ', from ' || host(client_addr)),
-    waits IS TRUE, holds IS TRUE, locks.pid IS NOT NULL,
-    (application_name LIKE 'coppice/%') IS TRUE
-  FROM pg_stat_activity LEFT JOIN locks USING (pid)
-  WHERE datname = current_database() AND pid <> pg_backend_pid()
-    AND (locks.pid IS NOT NULL OR application_name ~ '^coppice( - |$)'))sql"};
+    waits, holds
+  FROM pg_stat_activity JOIN locks USING (pid)
+  WHERE datname = current_database() AND pid <> pg_backend_pid())sql"};
 
 }  // namespace coppice::store::pg

@@ -24,7 +24,7 @@ response report_groups(node_view& node) {
                      {"elsewhere", g.elsewhere},    {"waiting", g.waiting},
                      {"places", std::move(places)}, {"sent_again", g.sent_again}};
     if (g.is_singleton) row["singleton"] = true;
-    if (g.is_hosted) row["hosted"] = *g.is_hosted;
+    row["hosted"] = g.is_hosted;
     if (g.role) row["role"] = to_utf8(*g.role);
     if (g.is_added_later) row["added_later"] = true;
     if (g.last_asks > 0)

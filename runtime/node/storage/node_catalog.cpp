@@ -117,15 +117,6 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     for (const catalog_peer& p : peers_)
       disputed.insert(p.said.unreadable.begin(), p.said.unreadable.end());
     if (std::exchange(disputed_, disputed) != disputed) catalog_.compare_again();
-    witness_.needs_plain_tokens = may_have_index_of_0_4();
-  }
-
-  bool may_have_index_of_0_4() const {
-    const bool awaits_peers = peers_.size() + 1 < context_of(*cell_).nodes &&
-                              cell_->now() - started_at_ < rollout_gate::peer_wait_ms;
-    return awaits_peers || std::ranges::any_of(peers_, [](const catalog_peer& p) {
-             return !p.said.trusted_indexes.empty() && !p.said.reads_checked_tokens;
-           });
   }
 
   /// A store that has gone back in time may have lost marks and catalog rows that running processes
@@ -258,7 +249,6 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     if (!of_.stopping && survey_.begin_if_needed(unchecked_shards_))
       send_after(poll, catalog_page_due{});
     catalog_announcement own{survey_.phase()};
-    own.reads_checked_tokens = true;
     for (const unreadable_entry& entry : unreadable_) own.unreadable.push_back(entry.identity);
     if (hosts_) hosts_->announce_catalog(std::move(own));
     if (!why_not.empty() && why_not != catalog_.why_not_ready())
@@ -420,7 +410,6 @@ void node_catalog::start() {
     tell_groups(of_.store->peers, group_hold::undecided);
     index_witness& witness = context_of(core_of(*of_.home)).index_peers;
     witness.is_0_3_retired = of_.options.config && of_.options.config->store.early_releases_retired;
-    witness.needs_plain_tokens = of_.store->peers != nullptr;
     // `durable_registry::shards` would call this function again.
     const store::address whole = of_.store->engine();
     const auto& sharded = durable_registry::of(core_of(*of_.home)).sharded;

@@ -38,7 +38,7 @@ api_view::problem_list api_view::outages() const {
   return all;
 }
 
-/// The other lists of the status are excerpts, which earlier releases read.
+/// The other lists of the status are excerpts.
 void api_view::add_problems(http::node_status& to) const {
   problem_list incidents;
   add_crashes(incidents);
@@ -82,6 +82,10 @@ void api_view::add_problems(http::node_status& to) const {
       to.warnings.push_back(text);
       to.problems.push_back({"registry", v.path, text});
     }
+  for (const auto& [peer, text] : cluster_shell_access::of(*of_.nodes).protocol_problems()) {
+    to.warnings.push_back(text);
+    to.problems.push_back({"protocol", peer, text});
+  }
   for (std::string& text : of_.audit.findings().sentences())
     to.problems.push_back({"unserved", {}, std::move(text)});
   for (const detail::missing_host& one : of_.hosts.findings()) {

@@ -82,7 +82,6 @@ void start_encoded(persister& caller, cell* to, const encoded_event& request) {
 
 result<void> check_caller(persister& caller, std::uint64_t generation) {
   if (generation == generation_of_caller(caller)) return {};
-  // The inboxes of release 0.5 recognise the text before the comma.
   constexpr const char* text =
       "the actor that started this activity has been erased since, so a retry cannot succeed; "
       "undo the activity's effect if necessary, and drop this letter";

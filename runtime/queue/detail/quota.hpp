@@ -43,7 +43,7 @@ class queue_quota {
   void end_read() noexcept { is_reading_ = false; }
   /// `others`: the sum of what the other partitions have published.
   void refresh(std::uint64_t size, std::uint64_t others, tick now) noexcept {
-    // One step is always allowed: a node of an older release leaves its published sizes outdated.
+    // One step is always allowed: the published sizes may be outdated.
     allowance_ = std::max(most_ - std::min(others, most_), step_);
     shrink(size);
     full_until_ = admits(size) ? 0 : now + full_poll_ms;

@@ -78,8 +78,6 @@ struct queue_report {
   std::uint32_t lanes = 0;  ///< in a combined report, the partitions that have replied
   std::uint64_t overtaken = 0;  ///< among the dead letters that the call has retried
   std::vector<message_location> located{};  ///< in the order of their positions
-  /// The partitions that know `locate` and `retry_waiting`. Earlier releases take those for `look`.
-  std::uint32_t current_lanes = 0;
 };
 
 struct queue_call {

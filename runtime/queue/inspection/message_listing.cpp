@@ -152,9 +152,6 @@ std::string missing_partitions(const message_query& query, const queue_report& r
   if (report.lanes < asked)
     return std::to_string(asked - report.lanes) + of_queue +
            " did not answer; check `coppice status` and try again";
-  if (report.current_lanes < asked)
-    return "nodes of an earlier release serve " + std::to_string(asked - report.current_lanes) +
-           of_queue + "; upgrade them to list or retry their waiting messages";
   return {};
 }
 

@@ -59,10 +59,6 @@ class inbox_policy : public partition_policy {
   routing route(const request& message, std::uint32_t) const override {
     return {.receiver = route_hash(stored_in(message).to) | 1};
   }
-  /// A receiver that does not know `stored_message` is on a node of an earlier release.
-  errc classify_failure(errc code, bool begun) const noexcept override {
-    return code == errc::unknown_event && !begun ? errc::later : code;
-  }
 
  protected:
   delivery_limiter& inbox_;

@@ -154,6 +154,10 @@ void store_client::on(const line_ready& r) {
 }
 
 void store_client::greet(const welcome& back) {
+  if (back.protocol != protocol) {
+    health_->report(availability::unreachable, other_protocol_text(socket_));
+    return line_.close();
+  }
   first_number_ = back.number;
   if (!health_->connect(back.store_id)) {
     health_->report(availability::unreachable,

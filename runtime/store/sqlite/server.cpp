@@ -152,7 +152,18 @@ void server::accept_node() {
 
 /// Fails if the file cannot be used.
 result<void> server::read_request(node& n) {
-  if (hello who; !n.greeted && n.line.get(who)) {
+  // The client closes the connection when it has read the refusal.
+  for (batch ignored; n.is_refused && n.line.get(ignored);) ignored = {};
+  if (hello who; !n.is_refused && !n.greeted && n.line.get(who)) {
+    if (who.protocol != protocol) {
+      // A node of protocol 1 ignores the version, but reports the failure of its first read.
+      n.line.put(welcome{protocol, 0, file_->id()});
+      n.line.put(outcome{static_cast<std::uint8_t>(errc::unreachable),
+                         other_protocol_text(socket_of(file_->path()))});
+      n.line.send();
+      n.is_refused = true;
+      return {};
+    }
     const auto number = file_->take_number();
     if (!number) return number.error();
     n.greeted = true;

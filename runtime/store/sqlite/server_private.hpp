@@ -46,6 +46,7 @@ class server {
   struct node {
     framed_connection line;
     bool greeted = false, writes_marks = false;
+    bool is_refused = false;  ///< it speaks another protocol
     std::vector<batch> asked{};
   };
   result<void> serve(int stop);

@@ -47,6 +47,12 @@ constexpr int waiting_connections = 512;
 
 }  // namespace
 
+std::string other_protocol_text(const std::string& socket) {
+  return "the store process at " + socket +
+         " speaks another protocol than this node; stop all nodes and the store process (`coppice "
+         "up` or `coppice store serve`), and start them with one release";
+}
+
 std::string socket_of(const std::string& file) { return file + "-socket"; }
 
 int dial(const std::string& path) noexcept {

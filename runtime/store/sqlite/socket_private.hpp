@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/codec/codec.hpp>
+#include <coppice/runtime/base/protocol_private.hpp>
 #include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
@@ -15,8 +16,8 @@
 /// the store file. A process that may open that file may use the socket.
 namespace coppice::store {
 
-// Fields may be appended; any other change needs a new version. Version 2 added `change::pieces`.
-inline constexpr std::uint64_t protocol = 2;
+/// The first field of both greetings, in every protocol. Protocol 1 has used the values 1 and 2.
+inline constexpr std::uint64_t protocol = detail::protocol_version + 1;
 struct hello {
   std::uint64_t protocol = store::protocol;
   std::string node;
@@ -24,8 +25,8 @@ struct hello {
 struct welcome {
   std::uint64_t protocol = store::protocol;
   std::uint64_t number = 0;  ///< greater than all numbers that this store has issued
-  std::string store_id{};  ///< see `database::id`; empty from an older build
-  std::uint32_t batches_in_flight = 1;  ///< the limit for this client; an older build sends none
+  std::string store_id{};  ///< see `database::id`
+  std::uint32_t batches_in_flight = 1;  ///< the limit for this client
 };
 /// Its changes are applied before its reads. A client's batches are applied and answered in order.
 struct batch {
@@ -36,13 +37,15 @@ struct batch {
 };
 /// The client sends the reads again that have no result in `looks`.
 struct outcome {
-  /// 0: success. Otherwise the first read without a result has failed. An older build then sends no
-  /// results at all.
+  /// 0: success. Otherwise the first read without a result has failed.
   std::uint8_t code = 0;
   std::string why{};
   std::vector<written> changes{};
   std::vector<record> looks{};
 };
+
+/// Why a node and the store process at `socket` refuse each other.
+std::string other_protocol_text(const std::string& socket);
 
 std::string socket_of(const std::string& file);
 /// Replaces a socket that has no listener. Errors: `running`, another process listens on it;

@@ -8,7 +8,7 @@ namespace coppice::detail {
 struct fault_switches {
   bool retry_only_idempotent = true;  ///< a request that may have been executed is not resent
   bool fail_over_from_silent = true;  ///< a silent node's requests go elsewhere at once
-  bool place_by_kind = true;  ///< off: nodes only hash their momentary view, as up to release 0.7
+  bool keep_unready_hosts = true;  ///< a node that is not ready keeps its plain keys and singletons
   // Durable actors whose keys several nodes may serve:
   bool one_place_at_a_time = true;  ///< a key's requests are all at one node, and so keep order
   bool deduplicate_requests = true;  ///< a repeated request gets its stored reply

@@ -42,8 +42,6 @@ class index_witness {
 
   /// See `store_config::early_releases_retired`.
   std::atomic<bool> is_0_3_retired{false};
-  /// A client's next request may reach a node of release 0.4, which refuses newer page tokens.
-  std::atomic<bool> needs_plain_tokens{false};
 
  private:
   void replace(peer& known, peer now);

@@ -119,6 +119,8 @@ class node_context final : public core::extension {
   std::atomic<bool> has_lost_conflicts{false};
   /// Some node of the cluster has lately lost conflicts, or bypasses or does not hear another.
   std::atomic<bool> may_have_two_owners{false};
+  /// Peers of another protocol serve the cluster, so this node must not; see `protocol_conflicts`.
+  std::atomic<bool> gives_way{false};
   fault_switches rules;
   internal_limits limits;
 

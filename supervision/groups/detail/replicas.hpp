@@ -33,7 +33,7 @@ struct group_peer {
 inline constexpr std::uint32_t max_nodes_per_group =
     256;  // the maximum number of nodes in a cluster
 
-/// Whether a node's build may run durable actors. Unless it may, its peers get the requests.
+/// Whether a node may run a group's actors. Unless it may, its peers get the requests.
 enum class group_hold : std::uint8_t {
   none,
   undecided,  ///< without a peer, requests wait
@@ -47,7 +47,7 @@ struct group_peers {
   bool leaving = false;  ///< this node is drained, so other nodes should take the work
   std::uint32_t drained = 0;  ///< the number of drained nodes that also run the group
   bool wrong_store = false;  ///< this node's store is not the cluster's
-  group_hold hold = group_hold::none;  ///< of a durable group
+  group_hold hold = group_hold::none;
   std::shared_ptr<const group_members> members{};  ///< null for a feed
   static constexpr auto priority = never_shed;
   using reply = done;

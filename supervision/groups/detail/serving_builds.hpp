@@ -31,7 +31,7 @@ class serving_builds {
   /// Called periodically in a cluster. `builds`: those of the peers.
   void observe(std::set<std::uint64_t> builds, bool is_ready, tick now) {
     builds.insert(own_);
-    // The count is added because a peer of an earlier release has the build 0.
+    // The count is added because a system without a node has the build 0.
     const std::uint64_t sum =
         std::accumulate(builds.begin(), builds.end(), std::uint64_t{builds.size() - 1});
     if (sum != id_ || !is_ready || changed_at_ == 0) changed_at_ = now;

@@ -10,8 +10,7 @@
 namespace coppice::detail {
 
 /// A message or a reminder on its way from an inbox to a durable actor; see
-/// docs/internals/outbox.md. Every durable group accepts it. A node of an earlier release does not,
-/// and must not: it would mistake messages that overtake each other for duplicates. Stored, and
+/// docs/internals/outbox.md. Every durable group accepts it. Stored, and
 /// sent between nodes: fields are appended.
 struct stored_message {
   static constexpr std::string_view name = "coppice.deliver";
