@@ -10,13 +10,8 @@ namespace coppice::detail {
 
 /// What a node tells its peers about the store's catalog. Fields may be appended.
 struct catalog_announcement {
-  enum class phase : std::uint8_t {
-    earlier_release,  ///< it writes without registering its schemas
-    unknown,
-    scanning,
-    complete
-  };
-  phase now = phase::earlier_release;
+  enum class phase : std::uint8_t { unknown, scanning, complete };
+  phase now = phase::unknown;
   std::vector<std::uint64_t> unreadable{};  ///< the identities of entries
   std::vector<std::uint64_t> trusted_indexes{};  ///< see `index_witness`
 

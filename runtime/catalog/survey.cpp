@@ -22,38 +22,28 @@ peer_phase catalog_survey::phase() const noexcept {
   return is_scanning_ ? peer_phase::scanning : peer_phase::unknown;
 }
 
-bool catalog_survey::follow(const std::vector<catalog_peer>& peers, bool has_met_earlier_release) {
-  const auto has_peer = [&](peer_phase in) {
-    return std::ranges::any_of(peers, [&](const catalog_peer& p) { return p.said.now == in; });
-  };
+bool catalog_survey::follow(const std::vector<catalog_peer>& peers) {
   yields_to_peer_ = std::ranges::any_of(peers, [&](const catalog_peer& p) {
     return p.said.now == peer_phase::scanning && p.name < node_;
   });
-  has_earlier_release_ = has_met_earlier_release || has_peer(peer_phase::earlier_release);
-  if (has_earlier_release_) {
-    is_complete_ = attempt_.is_valid = false;
-    return false;
-  }
-  return has_peer(peer_phase::complete) && !std::exchange(is_complete_, true);
+  const auto is_complete = [](const catalog_peer& p) { return p.said.now == peer_phase::complete; };
+  return std::ranges::any_of(peers, is_complete) && !std::exchange(is_complete_, true);
 }
 
 bool catalog_survey::check_stamp(std::size_t shard, const store::record& answer) {
-  const epoch_stamps stamps{answer, is_0_3_retired_};
+  const epoch_stamps stamps{answer};
   checked_shards_.insert(shard);
   if (stamps.is_current(stamps.of_catalog)) ++current_stamps_;
-  if (current_stamps_ != shards_ || has_earlier_release_) return false;
+  if (current_stamps_ != shards_) return false;
   is_complete_ = true;
   return true;
 }
 
-/// While an earlier release runs, one scan is enough, because none can complete the catalog.
-bool catalog_survey::is_needed() const noexcept {
-  return !is_complete_ && !(has_scanned_ && has_earlier_release_) && !yields_to_peer_;
-}
+bool catalog_survey::is_needed() const noexcept { return !is_complete_ && !yields_to_peer_; }
 
 bool catalog_survey::begin_if_needed(std::uint32_t skipped_shards) {
   if (is_scanning_ || skipped_shards != 0 || !is_needed()) return false;
-  attempt_ = {.scan = catalog_scan::everything(shards_), .is_valid = !has_earlier_release_};
+  attempt_ = {.scan = catalog_scan::everything(shards_)};
   is_scanning_ = true;
   return true;
 }
@@ -77,10 +67,10 @@ catalog_survey::after_read catalog_survey::on_read(const result<store::record>& 
                                                    tick asked_at, tick now) {
   if (!answer) return {retry_delay};
   if (attempt_.stamps.size() < shards_) {
-    const epoch_stamps stamps{*answer, is_0_3_retired_};
+    const epoch_stamps stamps{*answer};
     attempt_.stamps.push_back(stamps.current);
     if (!stamps.is_current(stamps.of_catalog))
-      attempt_.reason = stamps.why_not_current(stamps.of_catalog);
+      attempt_.reason = epoch_stamps::why_not_current(stamps.of_catalog);
     attempt_.report_at = now + first_report_ms;
     return {};
   }
@@ -105,8 +95,7 @@ std::vector<store::piece> catalog_survey::rows_to_write() const {
   const std::size_t to = attempt_.written_shards;
   std::vector<store::piece> rows;
   if (to == store::home_shard) rows = attempt_.scan.missing_rows();
-  if (const std::uint64_t stamp = attempt_.stamps.at(to); stamp != 0 && attempt_.is_valid)
-    rows.push_back(epoch_stamps::catalog_row(stamp));
+  rows.push_back(epoch_stamps::catalog_row(attempt_.stamps.at(to)));
   return rows;
 }
 
@@ -114,8 +103,7 @@ void catalog_survey::on_written(bool has_succeeded) {
   attempt_.written_shards = has_succeeded ? attempt_.written_shards + 1 : 0;
   if (attempt_.written_shards < shards_) return;
   is_scanning_ = false;
-  has_scanned_ = true;
-  if (attempt_.is_valid) is_complete_ = true;
+  is_complete_ = true;
 }
 
 }  // namespace coppice::detail

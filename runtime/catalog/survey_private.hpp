@@ -19,8 +19,8 @@ namespace coppice::detail {
 
 /// Decides whether the catalog is complete, and directs the scan that completes it. Pure.
 ///
-/// An earlier release leaves no mark in the store. So the catalog is known to be complete only
-/// after a scan: while nodes that have not met one since keep running, or the stamp is current.
+/// A store may have data from before the catalog, or may have lost rows of it. So the catalog is
+/// known to be complete only after a scan: while nodes keep running, or the stamp is current.
 ///
 /// A scan reads the stamp of each shard, and then all rows. It ends by writing the missing rows to
 /// the home, and to each shard its stamp.
@@ -33,18 +33,14 @@ class catalog_survey {
     std::string progress{};  ///< for the log; usually empty
   };
 
-  /// `is_0_3_retired`: see `store_config::early_releases_retired`.
-  catalog_survey(std::string node, std::size_t shards, bool is_0_3_retired)
-      : node_(std::move(node)), shards_(shards), is_0_3_retired_(is_0_3_retired) {}
+  catalog_survey(std::string node, std::size_t shards) : node_(std::move(node)), shards_(shards) {}
 
   bool is_complete() const noexcept { return is_complete_; }
-  /// Whether a sample that begins now finds all that this node can know.
-  bool is_sample_final() const noexcept { return is_complete_ || has_scanned_; }
   /// What the node tells its peers.
   catalog_announcement::phase phase() const noexcept;
 
   /// Returns whether the node has just learnt from a peer that the catalog is complete.
-  bool follow(const std::vector<catalog_peer>& peers, bool has_met_earlier_release);
+  bool follow(const std::vector<catalog_peer>& peers);
   /// A process checks the stamp of each shard once, before its first sample there.
   bool has_checked_stamp(std::size_t shard) const { return checked_shards_.contains(shard); }
   /// Takes the answer to `epoch_stamps::question`. Returns whether the stamps make a scan needless.
@@ -62,7 +58,6 @@ class catalog_survey {
   std::optional<store::look> question() const;
   /// After an error, the question stays the same.
   after_read on_read(const result<store::record>& answer, tick asked_at, tick now);
-  /// May be empty, which the caller confirms like a write.
   std::vector<store::piece> rows_to_write() const;
   /// The last shard's write ends the scan. After a failure, the writes begin again at the home.
   void on_written(bool has_succeeded);
@@ -73,16 +68,13 @@ class catalog_survey {
 
   std::string node_;
   std::size_t shards_;
-  bool is_0_3_retired_;
-  bool is_complete_ = false, has_scanned_ = false, is_scanning_ = false;
-  bool has_earlier_release_ = false;
+  bool is_complete_ = false, is_scanning_ = false;
   bool yields_to_peer_ = false;  ///< a peer with a lower name is scanning
   std::set<std::size_t> checked_shards_;
   std::size_t current_stamps_ = 0;
 
   struct attempt {
     catalog_scan scan = catalog_scan::everything();
-    bool is_valid = false;  ///< no earlier release has run since it began
     std::vector<std::uint64_t> stamps{};  ///< by shard, from before the first page
     std::size_t written_shards = 0;
     std::string reason{};  ///< empty once it is logged

@@ -182,7 +182,7 @@ class group_hosts::teller final
     if (!from) return slot.answer(hosting_heard{});
     agreement_.hear(*from, std::exchange(h.store, {}));
     hosting_heard heard{agreement_.announcement(), !peers_.has_announced(*from), !groups_.empty()};
-    note_release(h);
+    witness_.hear(h.node, h.catalog.trusted_indexes);
     probes_.rules().on_announcement(*from, h.holds_bypass);
     const auto change = peers_.on_announcement(*from, std::move(h));
     apply_agreement();
@@ -398,19 +398,6 @@ class group_hosts::teller final
     for (auto& [path, c] : clients_)
       if (const auto now = find_group(path, c.last.router); std::exchange(c.last, now) != now)
         c.tell(now);
-  }
-
-  void note_release(const hosting& h) {
-    detail::index_witness::peer said{
-        .is_earlier_release = h.catalog.now == detail::catalog_announcement::phase::earlier_release,
-        .is_leaving = h.leaving,
-        .trusted = h.catalog.trusted_indexes};
-    if (said.is_earlier_release) {
-      others_->met_earlier_release = true;
-      for (const hosted_group& g : h.groups)
-        said.unmarked_groups.insert(detail::peer_announcements::id_in(g.path));
-    }
-    witness_.hear(h.node, std::move(said));
   }
 
   void publish_served() const {
@@ -775,8 +762,6 @@ std::vector<detail::catalog_peer> group_hosts::catalog_peers() const {
   std::lock_guard lock{others_->guard};
   return others_->catalog_peers;
 }
-
-bool group_hosts::has_met_earlier_release() { return others_->met_earlier_release.exchange(false); }
 
 std::set<std::string> group_hosts::served_groups() const {
   std::lock_guard lock{others_->guard};

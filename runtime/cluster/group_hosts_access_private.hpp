@@ -96,9 +96,8 @@ struct group_hosts::others {
   std::function<bool()> ready;
   local_store* store = nullptr;
   std::set<std::string> served_queues, served_groups;
-  detail::catalog_announcement catalog{detail::catalog_announcement::phase::unknown};
+  detail::catalog_announcement catalog;
   std::vector<detail::catalog_peer> catalog_peers;
-  std::atomic<bool> met_earlier_release{false};
 };
 
 }  // namespace coppice

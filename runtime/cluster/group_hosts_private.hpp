@@ -74,8 +74,6 @@ class group_hosts {
   /// Goes to the peers with the next announcement.
   void announce_catalog(detail::catalog_announcement now);
   std::vector<detail::catalog_peer> catalog_peers() const;
-  /// Whether a peer of an earlier release has announced itself since the last call.
-  bool has_met_earlier_release();
 
   // These functions block, so do not call them in a handler. Like `drain`, but also waits until no
   // other node awaits a reply from a local group. `timeout`: one still does.

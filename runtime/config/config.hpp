@@ -197,7 +197,7 @@ struct store_config {
   std::uint32_t port = 7'379;  ///< of the first member, unless `members` is given
   std::string directory{};
   std::uint64_t quota_bytes = std::uint64_t{2} << 30;
-  /// The operator's promise that no release before 0.4 uses the store any more.
+  /// Has no effect.
   bool early_releases_retired = false;
   /// For PostgreSQL: nothing is acknowledged or read unless a synchronous standby has it.
   bool require_standby = false;

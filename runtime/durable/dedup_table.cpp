@@ -139,8 +139,7 @@ bool dedup_table::has_deliveries() const noexcept {
 }
 
 // Encoded manually, to omit the trailing fields that an entry does not need.
-void dedup_table::write(writer& to, std::string_view names,
-                        std::span<const std::byte> attachment) const {
+void dedup_table::write(writer& to, std::string_view names) const {
   const auto write_entry = [&to](const entry& e, std::string_view with_names) {
     const bool with_log = e.log && !e.log->is_only(e.last);
     const std::size_t appended = with_log ? 2 : with_names.empty() ? 0 : 1;
@@ -165,7 +164,6 @@ void dedup_table::write(writer& to, std::string_view names,
                  x.generation, x.first, x.last},
                 {});
   entry nameless{{}, static_cast<std::uint64_t>(appended_at)};
-  if (!attachment.empty()) nameless.answers.push_back({0, {attachment.begin(), attachment.end()}});
   if (has_nameless) write_entry(nameless, names);
 }
 

@@ -26,33 +26,7 @@ std::string text_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
 }
 
-/// Earlier releases apply the size limit to all versions together, and could not write such a state
-/// again. So its later versions go into the table's attachment, which they drop. Returns empty text
-/// if there is no version 1.
-std::string encode_split(const dedup_table& table, stored_schema as,
-                         std::span<const std::byte> state) {
-  reader from{state, 0};
-  const form_layout layout = layout_of(from);
-  std::size_t count = 0;
-  if (layout.first_fields == 0 || layout.later_versions.empty() || !from.array(count)) return {};
-  const std::span<const std::byte> fields = from.rest();
-  for (std::size_t i = 0; i < layout.first_fields; ++i) from.skip();
-  std::vector<std::byte> attachment, record;
-  writer later{attachment}, to{record};
-  later.text(as.shape);
-  later.text(as.names);
-  later.array(count - layout.first_fields);
-  later.raw(from.rest());
-  const schema_node first = forms_of(parse_shape(as.shape))[1];
-  to.unsigned_integer(shared_format);
-  table.write(to, names_in(first, as.names), attachment);
-  to.text(shape_text(first));
-  to.array(layout.first_fields);
-  to.raw(fields.first(fields.size() - from.left()));
-  return text_of(record);
-}
-
-/// Reverses `encode_split`.
+/// Releases up to 0.8 have put the later versions of a large state into the table's attachment.
 bool join_versions(stored_record& record, std::span<const std::byte> attachment) {
   reader first{record.state, 0}, later{attachment, 0};
   stored_schema as;
@@ -185,8 +159,7 @@ result<std::string> encode_record(const dedup_table& table, const state_codec& s
     return exceeded(lasting_limit::service, why);
   const std::span<const std::byte> fields = std::span{buffer}.subspan(state_at);
   std::size_t size = buffer.size() - header_bytes;
-  const bool is_large = size > most_record_bytes;
-  if (is_large && has_versions(as.shape)) size = largest_form_size(fields);
+  if (size > most_record_bytes && has_versions(as.shape)) size = largest_form_size(fields);
   if (size > most_record_bytes)
     return exceeded(lasting_limit::service, "it is too large: " + std::to_string(size) +
                                                 " bytes, and a record holds at most 1 MiB");
@@ -194,8 +167,6 @@ result<std::string> encode_record(const dedup_table& table, const state_codec& s
   if (reader from{fields, max_written_state_bytes}; !state.try_decode(from))
     return exceeded(lasting_limit::service,
                     std::string{"it could not be read again: "} + from.failure());
-  if (is_large)
-    if (std::string split = encode_split(table, as, fields); !split.empty()) return split;
   return text_of(buffer);
 }
 

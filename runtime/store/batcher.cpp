@@ -60,13 +60,12 @@ batcher::batcher(std::shared_ptr<sqlite_file> file, std::shared_ptr<health> stat
            id = file->id()](const std::stop_token&) -> result<std::unique_ptr<database>> {
             auto again = sqlite_file::open(path, reopen_wait, id);
             if (!again) return error{errc::stopped, again.error().why()->what};
-            (*again)->continue_epoch();
-            (*again)->serve_backups();
+            static_cast<void>(
+                (*again)->serve_backups());  // the first attempt has reported a failure
             return std::unique_ptr<database>{std::move(*again)};
           },
           std::move(state)) {
   is_file_ = true;
-  file->continue_epoch();
   all_ = std::move(file);
 }
 
@@ -327,7 +326,7 @@ result<std::vector<record>> batcher::fetch(std::span<const look> looks) {
   health_->await();
   if (records->empty()) records = all_->read_together(looks);
   for (std::size_t i = 0; records && i < records->size(); ++i)
-    if (auto added = add_epoch(*all_, looks[i], (*records)[i]); !added) return added.error();
+    add_epoch(*all_, looks[i], (*records)[i]);
   return records;
 }
 

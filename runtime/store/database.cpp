@@ -43,12 +43,8 @@ result<std::vector<written>> refuse_as_full(database& to, std::span<const change
   return each;
 }
 
-result<void> add_epoch(database& from, const look& question, record& answer) {
-  if (question.key != epoch_key) return {};
-  const auto now = from.current_epoch();
-  if (!now) return now.error();
-  answer.value = now->value();
-  return {};
+void add_epoch(const database& from, const look& question, record& answer) {
+  if (question.key == epoch_key) answer.value = from.id();
 }
 
 std::uint64_t microseconds_now() {

@@ -60,8 +60,6 @@ class database {
                                                std::span<const look> looks);
   /// Returns a number greater than all earlier ones and than the clock in microseconds.
   virtual result<std::uint64_t> take_number() = 0;
-  /// May write, to begin an epoch. A full store is no error.
-  virtual result<epoch> current_epoch() { return epoch{}; }
   /// No later write gets a lower version, unless a clock goes back. 0: the engine needs no `sweep`.
   virtual result<std::uint64_t> next_version() { return std::uint64_t{0}; }
   /// Deletes some or all of the tombstones whose version is below the given one, and which are
@@ -87,8 +85,8 @@ result<std::vector<written>> write_what_fits(database& to, std::span<const chang
 /// What `write_what_fits` does if the store is full.
 result<std::vector<written>> refuse_as_full(database& to, std::span<const change> all);
 
-/// If `question` asks for `epoch_key`, puts the epoch's value into its answer.
-result<void> add_epoch(database& from, const look& question, record& answer);
+/// If `question` asks for `epoch_key`, puts the store's identity into its answer.
+void add_epoch(const database& from, const look& question, record& answer);
 
 /// A store's numbers count microseconds, and a node sends fewer than 2^8 requests in each.
 inline constexpr int calls_per_number = 8;

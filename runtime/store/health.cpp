@@ -44,14 +44,12 @@ void health::log_change(const outage::view& now) {
 }
 
 bool health::connect(std::string_view id) {
-  bool learned = false;  // an older store process sends no identity, its successor does
   if (!id.empty()) {
     const std::lock_guard lock{mutex_};
-    learned = identity_.empty();
-    if (learned) identity_ = fingerprint(id);
+    if (identity_.empty()) identity_ = fingerprint(id);
     if (identity_ != fingerprint(id)) return false;
   }
-  if (connected_.exchange(true) && !learned) return true;
+  if (connected_.exchange(true)) return true;
   if (on_connected_) on_connected_();
   else admit(true);
   return true;

@@ -40,7 +40,7 @@ struct memory_shard {
   std::set<std::string> unavailable_for{};  ///< nodes
   std::uint64_t epoch = 0, last_seen_version = 0;
 
-  /// A test that changes `records` directly acts as an earlier release, and ends the epoch.
+  /// A test that changes `records` directly acts like a restore, and outdates the stamps.
   void update_epoch() {
     if (std::exchange(last_seen_version, records.last_version()) != records.last_version()) ++epoch;
   }
@@ -53,7 +53,7 @@ struct memory_shard {
   store::record read(const store::look& l) {
     update_epoch();
     store::record found = records.read(l);
-    if (l.key == store::epoch_key) found.value = store::epoch{std::to_string(epoch), true}.value();
+    if (l.key == store::epoch_key) found.value = std::to_string(epoch);
     return found;
   }
 };

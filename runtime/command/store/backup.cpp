@@ -103,11 +103,10 @@ result<void> back_up_servers(const cluster_config& cluster, const std::vector<no
   return write_backup(**from, target, progress);
 }
 
-/// For a store that is stopped, or whose process has no backup socket.
+/// For a store that is stopped.
 result<std::unique_ptr<store::sqlite_reader>> read_store_file(const std::string& file,
                                                               const std::vector<node_row>& users) {
   if (auto complete = store::check_has_all_commits(file); !complete) return complete.error();
-  // A connection would make `coppice up` create a missing store.
   if (::access(file.c_str(), F_OK) != 0) {
     if (errno != ENOENT) return file_error(file, "read the file");
     return error{errc::not_found,
@@ -115,9 +114,6 @@ result<std::unique_ptr<store::sqlite_reader>> read_store_file(const std::string&
                      ": there is no store yet. If it was deleted while in use, keep its process "
                      "running: its log says how to save the data"};
   }
-  const auto copy = store::request_local_copy(file);
-  if (copy) return store::sqlite_reader::open(copy->get(), file);
-  if (copy.error().code() != errc::not_found) return copy.error();
   auto stopped = store::sqlite_reader::open(file);
   if (!stopped) return stopped;
   if (auto used = check_store_is_in_use(users, (*stopped)->id()); !used) return used.error();

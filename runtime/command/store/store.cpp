@@ -105,6 +105,8 @@ int serve_store(const std::string& file, int listening, const terminal& to) {
     return refused(opened.error(), to,
                    opened.error().code() == errc::invalid ? exit_usage : exit_failed);
   if (!warning.empty()) to.err << "warning: " << warning << '\n';
+  if (const auto served = (*opened)->serve_backups(); !served)
+    to.err << "warning: " << sentence(served.error()) << '\n';
   const std::string socket = store::socket_of(pinned_path(file));
   const bool own = listening < 0;
   if (own) {
@@ -119,30 +121,6 @@ int serve_store(const std::string& file, int listening, const terminal& to) {
   if (own) ::unlink(socket.c_str());
   ::close(stop);
   return ended ? 0 : refused(ended.error(), to, exit_failed);
-}
-
-int change_format(const std::string& file, bool with_log, const terminal& to) {
-  if (file.empty())
-    return refused({errc::invalid, "only a store file has a format, and this cluster has servers"},
-                   to, exit_usage);
-  if (struct stat status{}; ::stat(file.c_str(), &status) != 0 || status.st_size == 0)
-    return refused({errc::invalid, file + ": there is no store that this user can read"}, to,
-                   exit_usage);
-  // Not an error: a release that refuses the file of a killed store merges its WAL.
-  const std::string warning = store::lost_wal_warning(file);
-  const int wanted = with_log ? store::sqlite_file::format : store::sqlite_file::format_without_log;
-  const auto before = store::sqlite_file::change_format(
-      file, wanted, {[&](bool, const std::string& line) { to.err << line << std::endl; }});
-  if (!before && before.error().code() == errc::running)
-    return refused({errc::running, file + " is in use: stop the process that serves it first"}, to,
-                   exit_usage);
-  if (!before)
-    return refused(before.error(), to,
-                   before.error().code() == errc::invalid ? exit_usage : exit_failed);
-  if (!warning.empty()) to.err << "warning: " << warning << '\n';
-  to.out << file << (*before == wanted ? " already has format " : " now has format ") << wanted
-         << (with_log ? ", which releases up to 0.3 refuse\n" : ", which every release reads\n");
-  return 0;
 }
 
 std::optional<up_process> store_process(const cluster_config& config,

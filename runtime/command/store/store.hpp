@@ -14,9 +14,6 @@ namespace coppice::command {
 /// Serves the nodes until SIGTERM or SIGINT. `listening`: an inherited socket; negative: none.
 int serve_store(const std::string& file, int listening, const terminal& to);
 
-/// `coppice store upgrade` and `downgrade`.
-int change_format(const std::string& file, bool with_log, const terminal& to);
-
 /// The process that `up` starts when the first node connects. Empty if the cluster needs none or
 /// already has one. Creates the store's directory, and reports a failure to `err`.
 std::optional<up_process> store_process(const cluster_config& config,

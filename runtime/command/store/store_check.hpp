@@ -16,8 +16,7 @@ std::string data_argument(const cluster_config& config, const std::string& in_us
 
 /// Whether a node that starts from this file would get the store that the running nodes use. Fails
 /// if the file names another store, does not lead to each of its shards, or if no node
-/// reaches its store. Creates no store. `started_with`: the running nodes' [store], if `coppice up`
-/// knows it.
+/// reaches its store. Creates no store.
 result<void> check_store(cluster_config config, const std::string& config_path,
                          const std::vector<node_row>& nodes);
 

@@ -64,20 +64,6 @@ class store_flags : public std::enable_shared_from_this<store_flags> {
                         "ignore connections that may be dead or of another cluster");
   }
 
-  void add_format_changes() {
-    for (const bool with_log : {true, false}) {
-      CLI::App* const change = add(
-          with_log ? "upgrade" : "downgrade",
-          with_log ? "Gives a store file that is not in use the faster format 2."
-                   : "Returns a store file that is not in use to format 1, for releases up to 0.3.",
-          [this, with_log](const store_location& at) {
-            return change_format(at.file, with_log, to_);
-          });
-      takes_file(change);
-      takes_data(change);
-    }
-  }
-
   void add_recover() {
     CLI::App* const recover =
         add("recover", "Rebuilds a replicated store from one member after its majority is lost.",
@@ -160,7 +146,6 @@ void add_store_commands(CLI::App& parser, const std::string& default_file, const
   const auto flags = std::make_shared<store_flags>(*parent, default_file, to, chosen);
   flags->add_serve();
   flags->add_backup_and_restore();
-  flags->add_format_changes();
   flags->add_recover();
   flags->add_move();
 }

@@ -35,7 +35,7 @@ result<store::usage> await_no_users(const store::server_options& target, bool is
     if (found->certain.empty() && !found->possible.empty()) found->certain = seen;
     seen = found->certain;
     const bool passes = seen.empty() && (is_confirmed || found->possible.empty());
-    if (passes || found->may_go_unseen || std::chrono::steady_clock::now() > deadline) return found;
+    if (passes || std::chrono::steady_clock::now() > deadline) return found;
   }
 }
 

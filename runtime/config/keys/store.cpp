@@ -104,11 +104,8 @@ constexpr key store_keys[] = {
      .range = {1 << 20, std::int64_t{8} << 30}},
     {.name = "early_releases_retired",
      .field = bind<&cluster_config::store, &store_config::early_releases_retired>(),
-     .what = "For etcd and PostgreSQL. True declares that no process of release 0.3 or earlier "
-             "runs on this store, or will again. Indexes and the catalog then need no scan after "
-             "a full stop.",
-     .why = "Those releases write records without updating indexes, and servers cannot always "
-            "prove that none has run. A store file and a replicated store need no declaration.",
+     .what = "Has no effect.",
+     .why = "Cluster files of earlier releases may have it.",
      .example = "true"},
     {.name = "require_standby",
      .field = bind<&cluster_config::store, &store_config::require_standby>(),

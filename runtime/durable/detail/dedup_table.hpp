@@ -63,8 +63,8 @@ class dedup_table {
 
   /// `names`: the hashes of the state's field names. They are kept in an entry without a node,
   /// because that is the one place in a record where older releases skip them.
-  /// `attachment` goes there too.
-  void write(writer& to, std::string_view names, std::span<const std::byte> attachment = {}) const;
+  void write(writer& to, std::string_view names) const;
+  /// `attachment`: see `join_versions`.
   bool read(reader& from, std::string& names, std::vector<std::byte>* attachment = nullptr);
 
   /// Stored as entries whose names begin with `#`, which older releases preserve.

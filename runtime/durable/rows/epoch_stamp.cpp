@@ -21,23 +21,19 @@ store::look epoch_stamps::question() {
   return {std::string{store::epoch_key}, max_rows, epoch_rows, end_of_prefix(epoch_rows)};
 }
 
-epoch_stamps::epoch_stamps(const store::record& answer, bool is_0_3_retired) {
-  const store::epoch now = store::epoch::in(answer.value);
+epoch_stamps::epoch_stamps(const store::record& answer) {
   std::string outdated;
   for (const store::piece& row : answer.rows) {
     if (row.key == outdated_stamps_key) outdated = row.value;
     if (epoch_row x; row.key == catalog_stamp_key && read_value(row.value, x)) of_catalog = x.value;
   }
-  if (!now.id.empty() && (now.is_proof || is_0_3_retired))
-    current = route_hash(now.id + outdated) | 1;
+  current = route_hash(answer.value + outdated) | 1;
 }
 
-std::string epoch_stamps::why_not_current(std::uint64_t stamp) const {
-  if (current == 0)
-    return "the store cannot rule out writes by release 0.3; on etcd or PostgreSQL, set "
-           "`early_releases_retired = true` in [store] if that release will not run again";
+std::string epoch_stamps::why_not_current(std::uint64_t stamp) {
   if (stamp == 0) return "no earlier scan has recorded a result that outlasts a full stop";
-  return "an earlier release has used the store since the last scan, or the store was restored";
+  return "since the last scan, the store was upgraded from 0.8, was restored, or has gone back in "
+         "time";
 }
 
 store::piece epoch_stamps::catalog_row(std::uint64_t stamp) {

@@ -20,20 +20,19 @@ struct epoch_row {
 
 struct epoch_stamps {
   static store::look question();
-  /// `is_0_3_retired`: see `store_config::early_releases_retired`.
-  epoch_stamps(const store::record& answer, bool is_0_3_retired);
+  explicit epoch_stamps(const store::record& answer);
 
-  /// Whether no unmarked write has happened since a scan read this stamp.
-  bool is_current(std::uint64_t stamp) const noexcept { return stamp != 0 && stamp == current; }
+  /// Whether the store has kept its identity and all its commits since a scan read this stamp.
+  bool is_current(std::uint64_t stamp) const noexcept { return stamp == current; }
   /// Why a scan is needed although a stamp was stored, or why none is, for the log.
-  std::string why_not_current(std::uint64_t stamp) const;
+  static std::string why_not_current(std::uint64_t stamp);
 
   /// The row that records a complete scan for the catalog.
   static store::piece catalog_row(std::uint64_t stamp);
   /// The row that outdates all stamps. `unique` must not repeat.
   static store::piece outdating_row(std::uint64_t unique);
 
-  std::uint64_t current = 0;  ///< 0: nothing rules out unmarked writes
+  std::uint64_t current = 0;  ///< never 0
   std::uint64_t of_catalog = 0;
 };
 

@@ -155,7 +155,7 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
   }
   bool is_starting() const { return cell_->now() - started_at_ < index_rules::peer_wait_ms + 500; }
   index_witness::view peers(const index_part& part) const {
-    return witness_.view_of(index_.group, part.trust_id);
+    return witness_.view_of(part.trust_id);
   }
   std::string location(const index_part& part) const {
     return parts_.size() == 1 ? "" : " on shard " + std::to_string(part.shard);
@@ -309,20 +309,15 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
     } else if (next == action::reset) {
       auto resetting = reset_unless_stamped(session, part, stored);
       co_await resetting;
-    } else if (next == action::mark) {
-      auto writing = session.write(
-          catalog_change(std::vector(1, write_mark{registry_.unique_id()}.as_row(index_.group))));
-      co_await writing;
     }
-    if (!seen.earlier_node.empty()) co_return false;
-    witness_.trust(index_.group, part.trust_id, seen.sightings);
+    witness_.trust(part.trust_id);
     co_return true;
   }
 
   task<epoch_stamps> read_stamps(const store_session& session) {
     auto reading = session.read(epoch_stamps::question());
     const auto found = co_await reading;
-    co_return epoch_stamps{found, witness_.is_0_3_retired};
+    co_return epoch_stamps{found};
   }
 
   task<> reset_unless_stamped(const store_session& session, index_part& part,
@@ -331,7 +326,7 @@ class index_actor final : public actor<interleaved<find_keys>, interleaved<count
       auto reading = read_stamps(session);
       const epoch_stamps stamps = co_await reading;
       if (stamps.is_current(stored.status.stamp)) co_return;
-      const std::string why = stamps.why_not_current(stored.status.stamp);
+      const std::string why = epoch_stamps::why_not_current(stored.status.stamp);
       log(*this, "the index is compared with the records" + location(part) + " after a full stop",
           {{"why", why}});
     }

@@ -64,8 +64,6 @@ index_view::index_view(const store::record& answer, std::string_view group,
 }
 
 std::string index_view::why_incomplete(const index_witness::view& peers) const {
-  if (!peers.earlier_node.empty())
-    return "node " + peers.earlier_node + " was last seen with an earlier release; upgrade it";
   if (status.marks != marks)
     return "a build without it has written records; it is filled 10 s after the last such write";
   if (status.now != index_status::phase::complete) return "it is being filled";
@@ -88,7 +86,6 @@ index_rules::action index_rules::next(const index_view& stored, const index_witn
   const bool is_quiet = marks_.age(stored.marks, asked_at, now) >= quiet_ms;
   const bool is_abandoned = write_.age(stored.status.write, asked_at, now) >= takeover_ms;
   if (!seen.is_trusted) {
-    if (seen.sightings > 0) return action::mark;
     if (seen.is_trusted_by_peer) return action::trust;
     return seen.peers >= peers_ || now - started_at_ >= peer_wait_ms ? action::reset : action::wait;
   }

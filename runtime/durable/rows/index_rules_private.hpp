@@ -76,7 +76,6 @@ class index_rules {
  public:
   enum class action : std::uint8_t {
     wait,
-    mark,  ///< write a mark for a node of an earlier release, and trust if it has gone
     trust,
     reset,  ///< unless the status has a current stamp, set it to `unfilled`; then trust
     fill

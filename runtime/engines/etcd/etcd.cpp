@@ -43,7 +43,6 @@ class etcd : public database {
   result<record> read(const look& l) override;
   result<std::vector<record>> read_together(std::span<const look> all) override;
   result<std::uint64_t> take_number() override;
-  result<epoch> current_epoch() override;
 
  private:
   /// A change that fits into one transaction.
@@ -180,43 +179,20 @@ result<void> etcd::write_nested(std::span<const small_change> all) {
   return {};
 }
 
-/// The id of the epoch follows the number, after a space. An earlier release drops it when it takes
-/// a number, as each node of a cluster does when it starts.
-std::string epoch_after_number(const std::string& value) {
-  return value.substr(std::min(value.find(' '), value.size()));
-}
-
 result<std::uint64_t> etcd::take_number() {
   for (;;) {
     const auto found = session_.get({keys().number()});
     if (!found) return found.error();
     const etcd_entry last = first_entry(*found);
+    // Releases up to 0.8 have put text after the number.
     const std::uint64_t previous = from_decimal(last.value), now = microseconds_now();
     const std::uint64_t next = previous < now ? now : previous + etcd_number_step;
     transaction take;
     take.compare(keys().number(), last.revision);
-    take.put(keys().number(), std::to_string(next) + epoch_after_number(last.value));
+    take.put(keys().number(), std::to_string(next));
     const auto taken = session_.run_repeatable(std::move(take));
     if (!taken) return taken.error();
     if (is_true(*taken, "succeeded")) return next;
-  }
-}
-
-/// A single process of release 0.3 takes no number, and leaves no other trace. So the epoch is a
-/// proof only for a replicated store, whose cluster file that release refuses.
-result<epoch> etcd::current_epoch() {
-  for (;;) {
-    const auto found = session_.get({keys().number()});
-    if (!found) return found.error();
-    const etcd_entry last = first_entry(*found);
-    if (const std::string id = epoch_after_number(last.value); !id.empty())
-      return epoch{options_.id + id, options_.has_replicas};
-    transaction begin;
-    begin.compare(keys().number(), last.revision);
-    begin.put(keys().number(), std::to_string(from_decimal(last.value)) + ' ' + new_etcd_mark().id);
-    const auto begun = session_.run(std::move(begin));
-    if (!begun && begun.error().code() == errc::limit) return epoch{};
-    if (!begun) return begun.error();
   }
 }
 

@@ -41,7 +41,6 @@ class postgresql final : public database {
   result<batch_outcome> write_and_read(std::span<const change> changes,
                                        std::span<const look> looks) override;
   result<std::uint64_t> take_number() override;
-  result<epoch> current_epoch() override;
   result<std::uint64_t> next_version() override;
   bool sweep(std::uint64_t below, std::uint32_t most) override;
 
@@ -170,22 +169,11 @@ result<record> postgresql::read(const look& l) {
 }
 
 result<std::uint64_t> postgresql::take_number() {
-  const auto done = server_.transact({{check_epoch, {cluster_.name, id_, random_identity()}},
-                                      {next_number, {cluster_.name, id_}},
-                                      {continue_epoch, {cluster_.name, id_}}},
-                                     confirm::commit);
+  const auto done = server_.transact({{next_number, {cluster_.name, id_}}}, confirm::commit);
   if (!done) return done.error();
-  const rows& next = (*done)[1];
+  const rows& next = done->front();
   if (next.count() == 0) return replaced();
   return next.number(0, 0);
-}
-
-result<epoch> postgresql::current_epoch() {
-  const auto found = server_.transact({{find_epoch, {cluster_.name, id_}}}, confirm::reads);
-  if (!found) return found.error();
-  const rows& row = found->front();
-  if (row.count() == 0) return epoch{};
-  return epoch{id_ + std::string{row.bytes(0, 1)}, row.number(0, 0) == 1};
 }
 
 result<std::uint64_t> postgresql::next_version() {

@@ -142,35 +142,6 @@ inline constexpr statement next_number{R"(
     number + 1000000)
   WHERE cluster = convert_from($1::bytea, 'UTF8') AND id = $2::bytea RETURNING number)"};
 
-// ---- a cluster's epoch; $1 is the cluster's name, and $2 the store's identity
-// --------------------
-
-// Every release takes a number when it connects. The row `<cluster>/epoch` has the last number that
-// this release has taken, so a difference shows that another has connected. Its `format` is 1 if
-// that has never happened, so that no such connection can still be open.
-
-/// Precedes `next_number`. Begins an epoch with the id $3, unless the current one has lasted.
-inline constexpr statement check_epoch{R"(
-  WITH own AS (
-    SELECT cluster, number FROM coppice_stores
-    WHERE cluster = convert_from($1::bytea, 'UTF8') AND id = $2::bytea FOR UPDATE)
-  INSERT INTO coppice_stores AS e
-  SELECT cluster || '/epoch', (number = 0)::int4, $3::bytea, number FROM own
-  ON CONFLICT (cluster) DO UPDATE SET format = excluded.format, id = excluded.id
-  WHERE e.number <> excluded.number)"};
-
-/// Follows `next_number`.
-inline constexpr statement continue_epoch{R"(
-  UPDATE coppice_stores e SET number = s.number FROM coppice_stores s
-  WHERE s.cluster = convert_from($1::bytea, 'UTF8') AND s.id = $2::bytea
-    AND e.cluster = s.cluster || '/epoch')"};
-
-/// Returns no row if another release has connected last.
-inline constexpr statement find_epoch{R"(
-  SELECT e.format, e.id FROM coppice_stores s
-    JOIN coppice_stores e ON e.cluster = s.cluster || '/epoch' AND e.number = s.number
-  WHERE s.cluster = convert_from($1::bytea, 'UTF8') AND s.id = $2::bytea)"};
-
 // ---- records ------------------------------------------------------------------------------------
 
 /// Writers share a lock that a restore holds exclusively; $1 is `cluster_scope::lock`. It is taken

@@ -109,7 +109,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   void follow_peers() {
     if (!hosts_) return;
     peers_ = hosts_->catalog_peers();
-    const bool is_news = survey_.follow(peers_, hosts_->has_met_earlier_release());
+    const bool is_news = survey_.follow(peers_);
     catalog_.is_complete_ = survey_.is_complete();
     if (is_news) catalog_.compare_again();
     // A peer that is held back needs to know whether this node can read those entries.
@@ -161,7 +161,7 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
     is_sampling_ = true;
     sampling_since_ = cell_->now();
     sample_ = catalog_scan::sample(shards_.size());
-    is_sample_final_ = survey_.is_sample_final();
+    is_sample_final_ = survey_.is_complete();
     build_ = describe_build(cell_->home());
     if (!hosts_ || has_compared_) return continue_sample();
     read_for_sample({{}, max_nodes, history_prefix, end_of_prefix(history_prefix)},
@@ -361,16 +361,14 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
 
   void write_survey() {
     const auto proceed = [this](const result<store::written>& outcome) {
-      follow_peers();  // an earlier release may have appeared since the last poll
       survey_.on_written(outcome.has_value());
       if (!outcome) return void(send_after(catalog_survey::retry_delay, catalog_page_due{}));
       if (survey_.is_scanning()) return write_survey();
       catalog_.is_complete_ = survey_.is_complete();
       if (!stored_.is_complete) catalog_.compare_again();
     };
-    std::vector<store::piece> rows = survey_.rows_to_write();
-    if (rows.empty()) return proceed(store::written{});
-    ask(shards_.each[survey_.shard()], catalog_change(std::move(rows)), longest_wait).then(proceed);
+    ask(shards_.each[survey_.shard()], catalog_change(survey_.rows_to_write()), longest_wait)
+        .then(proceed);
   }
 
   node_catalog& catalog_;
@@ -380,7 +378,6 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   const ref<copy_rows> copier_;
   std::vector<catalog_peer> peers_;
   std::set<std::uint64_t> disputed_;
-  index_witness& witness_ = context_of(*cell_).index_peers;
   const tick started_at_ = cell_->now();
   /// Of each shard, after which this node has outdated its stamps.
   std::vector<std::uint64_t> rewinds_ = std::vector<std::uint64_t>(shards_.size());
@@ -401,15 +398,13 @@ class node_catalog::monitor final : public actor<catalog_poll_due, catalog_page_
   tick recall_at_ = 0, awaits_tree_since_ = started_at_;
   group_hold hold_ = group_hold::undecided;  ///< as last told to the groups
 
-  catalog_survey survey_{of_.options.node, shards_.size(), witness_.is_0_3_retired};
+  catalog_survey survey_{of_.options.node, shards_.size()};
 };
 
 void node_catalog::start() {
   std::call_once(started_, [this] {
     if (of_.store->peers) set_verdict("the node is comparing its build with the stored data");
     tell_groups(of_.store->peers, group_hold::undecided);
-    index_witness& witness = context_of(core_of(*of_.home)).index_peers;
-    witness.is_0_3_retired = of_.options.config && of_.options.config->store.early_releases_retired;
     // `durable_registry::shards` would call this function again.
     const store::address whole = of_.store->engine();
     const auto& sharded = durable_registry::of(core_of(*of_.home)).sharded;

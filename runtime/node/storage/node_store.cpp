@@ -184,7 +184,8 @@ store::address node_store::open() {
   auto opened = store::sqlite_file::open(file_, lock_wait, {}, {log_, keep_alive});
   if (!opened) throw bad_result{opened.error()};
   if (!warning.empty()) log_(true, warning);
-  (*opened)->serve_backups();
+  if (const auto served = (*opened)->serve_backups(); !served)
+    log_(true, served.error().why()->what);
   log_(false, "durable actors keep their state in " + file_);
   return home_.spawn<store::batcher>(alone, std::shared_ptr<store::sqlite_file>{std::move(*opened)},
                                      health_);

@@ -61,7 +61,6 @@ class shard_directory::connection final : public database {
     if (taken) of_.number_ = *taken;
     return taken;
   }
-  result<epoch> current_epoch() override { return engine_->current_epoch(); }
   result<std::uint64_t> next_version() override { return engine_->next_version(); }
   bool sweep(std::uint64_t below, std::uint32_t most) override {
     return engine_->sweep(below, most);

@@ -22,8 +22,7 @@ namespace coppice::store {
 namespace {
 
 constexpr std::size_t max_backup_clients = 16;
-constexpr std::chrono::seconds backup_greeting_timeout{10}, backup_step_timeout{120},
-    local_copy_timeout{3'600};
+constexpr std::chrono::seconds backup_greeting_timeout{10}, backup_step_timeout{120};
 
 /// One byte and one descriptor, see cmsg(3).
 class descriptor_message {
@@ -117,8 +116,7 @@ class holder_connection {
     return error{errc::not_found, file_error(socket_, "connect").why()->what};
   }
   template <class Message>
-  result<void> receive(Message& into, std::chrono::seconds timeout,
-                       const std::function<void()>& while_waiting = {}) {
+  result<void> receive(Message& into, std::chrono::seconds timeout) {
     constexpr int poll_ms = 10;
     const auto deadline = std::chrono::steady_clock::now() + timeout;
     while (!line.get(into)) {
@@ -130,7 +128,6 @@ class holder_connection {
       pollfd readable{line.socket(), POLLIN, 0};
       ::poll(&readable, 1, poll_ms);
       line.receive();
-      if (while_waiting) while_waiting();
     }
     return {};
   }
@@ -150,16 +147,16 @@ std::string backup_socket_of(const std::string& file) {
 backup_listener::backup_listener(std::string path, int listening)
     : path_(std::move(path)), listening_(listening), stop_(::eventfd(0, EFD_CLOEXEC)) {}
 
-std::unique_ptr<backup_listener> backup_listener::start(sqlite_file& file) {
+result<std::unique_ptr<backup_listener>> backup_listener::start(sqlite_file& file) {
   std::string path = backup_socket_of(file.path());
   const auto listening = listen_at(path);
-  if (!listening) return nullptr;
+  if (!listening) return listening.error();
   std::unique_ptr<backup_listener> listener{new backup_listener{std::move(path), *listening}};
-  if (!listener->stop_) return nullptr;
+  if (!listener->stop_) return file_error(listener->path_, "listen");
   try {
     listener->thread_ = std::thread{[self = listener.get(), &file] { self->run(file); }};
-  } catch (const std::system_error&) {
-    return nullptr;
+  } catch (const std::system_error& failure) {
+    return error{errc::failed, std::string{"cannot start a thread: "} + failure.what()};
   }
   return listener;
 }
@@ -222,34 +219,6 @@ result<void> request_backup(const std::string& file, int target,
   }
   if (!status.failure.empty()) return error{errc::failed, status.failure};
   return {};
-}
-
-result<unique_fd> request_local_copy(const std::string& file) {
-  holder_connection holder{socket_of(file)};
-  if (auto connected = holder.connect(); !connected) return connected.error();
-  holder.line.put(hello{protocol, "coppice store backup"});
-  welcome greeting;
-  if (auto greeted = holder.receive(greeting, backup_greeting_timeout); !greeted)
-    return greeted.error();
-  const std::string path = partial_name(resolve_links(file));
-  holder.line.put(batch{.changes = {}, .looks = {}, .copy_to = path});
-  unique_fd copy;
-  outcome done;
-  // Unlinked as soon as the store writes to it, so that an interrupted backup leaves nothing.
-  const auto answered = holder.receive(done, local_copy_timeout, [&] {
-    if (struct stat status{}; copy || ::stat(path.c_str(), &status) != 0 || status.st_size == 0)
-      return;
-    copy = unique_fd{::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)};
-    ::unlink(path.c_str());
-  });
-  ::unlink(path.c_str());
-  if (!answered) return answered.error();
-  if (done.code != 0) return error{errc::failed, done.why};
-  if (!copy)
-    return error{errc::failed, path +
-                                   ": cannot read the copy that the store process made; run this "
-                                   "command in the same container and as the same user"};
-  return copy;
 }
 
 result<std::string> request_store_id(const std::string& file) {

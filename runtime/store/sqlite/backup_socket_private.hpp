@@ -32,8 +32,8 @@ std::string backup_socket_of(const std::string& file);
 /// Serves the backup socket on a thread of its own.
 class backup_listener {
  public:
-  /// Null if the socket or the thread cannot be created. `file` must outlive the listener.
-  static std::unique_ptr<backup_listener> start(sqlite_file& file);
+  /// Fails if the socket or the thread cannot be created. `file` must outlive the listener.
+  static result<std::unique_ptr<backup_listener>> start(sqlite_file& file);
   ~backup_listener();
   backup_listener(const backup_listener&) = delete;
   backup_listener& operator=(const backup_listener&) = delete;
@@ -52,9 +52,6 @@ class backup_listener {
 /// Copies the store into `target`, an empty file. The caller verifies and syncs it.
 result<void> request_backup(const std::string& file, int target,
                             const std::function<void(const backup_status&)>& progress);
-/// For a store process without a backup socket. Has it copy the store into its own directory, the
-/// one place that it is known to share with the caller, and returns that copy, already unlinked.
-result<unique_fd> request_local_copy(const std::string& file);
 /// See `database::id`.
 result<std::string> request_store_id(const std::string& file);
 

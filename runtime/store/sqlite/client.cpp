@@ -103,31 +103,11 @@ void store_client::start_batch() {
   request_queue::entry* const next = requests_.start_batch(max_in_flight_);
   if (!next) return;
   if (requests_.in_flight().size() == 1) waiting_since_ = std::chrono::steady_clock::now();
-  if (!keeps_pieces_) refuse_pieces(*next);
-  else if (rewinds_.should_mark(next->what.changes))
+  if (rewinds_.should_mark(next->what.changes))
     next->what.changes.push_back(rewinds_.next_pipelined_marker());
   health_->await();
 }
 
-void store_client::refuse_pieces(request_queue::entry& in) {
-  std::vector<change> all = std::exchange(in.what.changes, {});
-  std::vector<reply_slot<written>> slots = std::exchange(in.changes, {});
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    std::erase_if(all[i].pieces,
-                  [](const piece& row) { return row.key.starts_with(catalog_root); });
-    if (all[i].pieces.empty()) {
-      in.what.changes.push_back(std::move(all[i]));
-      in.changes.push_back(std::move(slots[i]));
-      continue;
-    }
-    commit_timer_.answered(1, std::chrono::steady_clock::now());
-    slots[i].answer(error{errc::unreachable,
-                          "the store process is an older build that does not support queues: stop "
-                          "it, and `coppice up` starts it again"});
-  }
-}
-
-/// After a reconnect, the server may be an older build that accepts fewer batches at once.
 void store_client::send_batches() {
   for (; sent_ < std::min(requests_.in_flight().size(), max_in_flight_); ++sent_) {
     request_queue::entry& next = requests_.in_flight(sent_);
@@ -167,7 +147,6 @@ void store_client::greet(const welcome& back) {
     return line_.close();
   }
   greeted_ = true;
-  keeps_pieces_ = back.protocol >= 2;
   max_in_flight_ = std::max<std::size_t>(back.batches_in_flight, 1);
   line_.put(batch{{}, {look{rewinds_.key()}}});
   waiting_since_ = std::chrono::steady_clock::now();

@@ -56,7 +56,6 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
   void greet(const welcome& back);
   void check_marker(const outcome& answer);
   void start_batch();
-  void refuse_pieces(request_queue::entry& in);
   void send_batches();
   void await();
   void take_answer(outcome& answer);
@@ -69,7 +68,6 @@ class store_client : public actor<change, look, ask_now, line_ready, look_after,
   const std::shared_ptr<wire::socket_watch> watch_;
   framed_connection line_;
   bool may_connect_ = true;  ///< limits reconnects: the server may close each connection at once
-  bool keeps_pieces_ = false;  ///< the store process supports `change::pieces`
   bool greeted_ = false, awaits_reading_ = false, awaits_writing_ = false, awaits_retry_ = false;
   request_queue requests_;
   rewind_detector rewinds_;

@@ -2,8 +2,10 @@
 #include <coppice/runtime/store/sqlite/migration_private.hpp>
 
 #include <coppice/runtime/base/staged_file_private.hpp>
+#include <coppice/runtime/store/sqlite/record_log_private.hpp>
 #include <coppice/runtime/store/sqlite/record_table_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
+#include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
 #include <sys/statvfs.h>
 
@@ -89,13 +91,37 @@ result<void> rewrite_store(sqlite3* db, const std::string& file) {
 result<void> check_can_migrate(sqlite3* db, const std::string& file, std::uint64_t used_bytes) {
   const std::string foreign =
       select_bytes(db,
-                   "SELECT name FROM sqlite_master WHERE name NOT IN ('records', 'store', 'erased')"
-                   " AND name NOT LIKE 'sqlite%'");
+                   "SELECT name FROM sqlite_master WHERE name NOT LIKE 'sqlite%'"
+                   " AND name NOT IN ('records', 'store', 'erased', 'epoch')");
   if (!foreign.empty())
     return error{errc::invalid, "it would lose `" + foreign + "`, which another program added"};
   // Also releases the space of an interrupted migration.
   if (!merge_and_truncate_wal(db)) return migration_error(db);
   return check_migration_space(file, used_bytes);
+}
+
+void migrate_layout(sqlite3* db, const std::string& path,
+                    const std::function<void(bool, const std::string&)>& log) {
+  const auto began = std::chrono::steady_clock::now();
+  const std::string file = resolve_links(path);
+  const std::uint64_t used_bytes =
+      (select_number(db, "PRAGMA page_count") - select_number(db, "PRAGMA freelist_count")) *
+      select_number(db, "PRAGMA page_size");
+  auto done = check_can_migrate(db, file, used_bytes);
+  if (done) {
+    log(false, path + ": migrating " + in_mebibytes(used_bytes) +
+                   " to the current layout; requests wait until that is done");
+    done = rewrite_store(db, file);
+    merge_and_truncate_wal(db);  // if this fails, the WAL stays valid until a later checkpoint
+  }
+  if (!done)
+    return log(true, path +
+                         ": was not migrated to the current layout: " + done.error().why()->what +
+                         ". The store works, but is slower and does not shrink; correct the cause "
+                         "and restart this process");
+  const auto took =
+      std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
+  log(false, path + ": migrated in " + std::to_string(took.count()) + " ms");
 }
 
 }  // namespace
@@ -120,29 +146,14 @@ bool may_need_migration(const std::string& path) {
          fields == std::string(4, '\0') + "copp";
 }
 
-void migrate_store_layout(sqlite3* db, const std::string& path,
-                          const std::function<void(bool, const std::string&)>& log) {
-  if (has_rowids(db) && can_shrink(db)) return;
-  const auto began = std::chrono::steady_clock::now();
-  const std::string file = resolve_links(path);
-  const std::uint64_t used_bytes =
-      (select_number(db, "PRAGMA page_count") - select_number(db, "PRAGMA freelist_count")) *
-      select_number(db, "PRAGMA page_size");
-  auto done = check_can_migrate(db, file, used_bytes);
-  if (done) {
-    log(false, path + ": migrating " + in_mebibytes(used_bytes) +
-                   " to the current layout; requests wait until that is done");
-    done = rewrite_store(db, file);
-    merge_and_truncate_wal(db);  // if this fails, the WAL stays valid until a later checkpoint
-  }
-  if (!done)
-    return log(true, path +
-                         ": was not migrated to the current layout: " + done.error().why()->what +
-                         ". The store works, but is slower and does not shrink; correct the cause "
-                         "and restart this process");
-  const auto took =
-      std::chrono::ceil<std::chrono::milliseconds>(std::chrono::steady_clock::now() - began);
-  log(false, path + ": migrated in " + std::to_string(took.count()) + " ms");
+void migrate_store(sqlite3* db, const std::string& path,
+                   const std::function<void(bool, const std::string&)>& log) {
+  const auto has_current_layout = [db] { return has_rowids(db) && can_shrink(db); };
+  if (!has_current_layout()) migrate_layout(db, path, log);
+  if (!has_current_layout()) return;
+  if (const auto changed = change_store_format(db, sqlite_file::format); !changed)
+    log(true, path + ": was not migrated to the current format: " + changed.error().why()->what +
+                  ". The store works, but is slower; correct the cause and restart this process");
 }
 
 }  // namespace coppice::store

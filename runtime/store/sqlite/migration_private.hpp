@@ -12,13 +12,14 @@ namespace coppice::store {
 /// Reads only the file's header and takes no lock.
 bool may_need_migration(const std::string& path);
 
-/// Rewrites a store file of an earlier layout in the current one, and logs that. Does nothing to a
+/// Brings a store file to the current layout and format. Does nothing to a
 /// current file. `db` is locked, in WAL mode, and has no statement in progress.
 ///
-/// The records are copied to an unnamed file in the same directory, whose pages then replace those
-/// of the store in one transaction. The store keeps its inode, lock, identity and versions, and a
-/// crash leaves one layout or the other. A failure is logged as a warning; the file remains usable.
-void migrate_store_layout(sqlite3* db, const std::string& path,
-                          const std::function<void(bool warning, const std::string&)>& log);
+/// For the layout, the records are copied to an unnamed file in the same directory, whose pages
+/// then replace those of the store in one transaction. The store keeps its inode, lock, identity
+/// and versions, and a crash leaves one layout or the other. A failure is logged as a warning; the
+/// file remains usable.
+void migrate_store(sqlite3* db, const std::string& path,
+                   const std::function<void(bool warning, const std::string&)>& log);
 
 }  // namespace coppice::store

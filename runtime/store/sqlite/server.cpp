@@ -3,15 +3,12 @@
 
 #include <coppice/runtime/store/batch_queue_private.hpp>
 #include <coppice/runtime/store/rewind_detector_private.hpp>
-#include <coppice/runtime/store/sqlite/copy_private.hpp>
-#include <coppice/runtime/store/sqlite/snapshot_private.hpp>
 
 #include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <system_error>
 
 namespace coppice::store {
 
@@ -23,7 +20,7 @@ namespace {
 constexpr std::size_t max_connections = 1'000;
 /// For each client. Further batches stay in its connection's buffer.
 constexpr std::uint32_t max_batches_in_flight = 8;
-constexpr auto idle_poll = 1'000ms, copy_poll = 10ms;
+constexpr auto idle_poll = 1'000ms, work_poll = 10ms;
 constexpr int missing_file_poll_ms = 100;
 /// About a second of work for a slow disk, and far below the maximum message size.
 constexpr std::size_t max_reply_bytes = std::size_t{16} << 20;
@@ -49,28 +46,10 @@ void poll_for(std::vector<pollfd>& all, std::chrono::nanoseconds timeout) {
   ::ppoll(all.data(), all.size(), &limit, nullptr);
 }
 
-result<void> copy_store_to(sqlite_file& file, const std::string& path,
-                           const std::stop_token& stop) {
-  const auto target = stage_backup(path, file.path());
-  if (!target) return target.error();
-  const auto copy = sqlite_copy::start(file, (*target)->descriptor());
-  if (!copy) return copy.error();
-  while (!stop.stop_requested()) {
-    const auto more = (*copy)->step();
-    if (!more) return more.error();
-    if (!*more) return (*target)->publish();
-    std::this_thread::sleep_for(1ms);  // lets the server's thread take the connection
-  }
-  return error{errc::stopped, "the backup was cancelled"};
-}
-
 }  // namespace
 
 server::server(std::unique_ptr<sqlite_file> file, int listening)
-    : file_(std::move(file)), listening_(listening) {
-  file_->continue_epoch();
-  file_->serve_backups();
-}
+    : file_(std::move(file)), listening_(listening) {}
 server::~server() { ::close(listening_); }
 
 result<void> server::run(int stop) {
@@ -78,7 +57,6 @@ result<void> server::run(int stop) {
     auto ended = serve(stop);
     if (ended || ended.error().code() != errc::unreachable) return ended;
     // Nodes send unanswered requests again when they have reconnected.
-    copied_for_ = nullptr;
     nodes_.clear();
     if (!wait_for_file(stop, ended.error())) return {};
     log(file_->path() + ": the store file is back in place; serving again");
@@ -114,8 +92,8 @@ result<void> server::serve(int stop) {
     for (const auto& n : nodes_)
       all.push_back({n->line.socket(),
                      static_cast<short>(POLLIN | (n->line.has_more_to_write() ? POLLOUT : 0)), 0});
-    const bool has_work = file_->shrink() || copy_.valid() || sweeper_.is_deleting();
-    poll_for(all, time_until_transaction().value_or(has_work ? copy_poll : idle_poll));
+    const bool has_work = file_->shrink() || sweeper_.is_deleting();
+    poll_for(all, time_until_transaction().value_or(has_work ? work_poll : idle_poll));
     sweeper_.run(*file_, std::chrono::steady_clock::now(), std::chrono::steady_clock::now);
     if (all[0].revents) return {};
     if (all[1].revents) accept_node();
@@ -125,14 +103,9 @@ result<void> server::serve(int stop) {
         nodes_[i - 2]->line.receive();
       }
     if (auto status = read_requests(); !status) return status;
-    std::erase_if(nodes_, [this](const auto& n) {
-      if (n->line.is_open()) return false;
-      if (copied_for_ == n.get()) copied_for_ = nullptr;
-      return true;
-    });
+    std::erase_if(nodes_, [](const auto& n) { return !n->line.is_open(); });
     if (time_until_transaction() == 0s)
       if (auto written = answer_all(); !written) return written;
-    if (copy_.valid()) continue_copy();
   }
 }
 
@@ -206,11 +179,9 @@ std::optional<std::chrono::steady_clock::duration> server::time_until_transactio
 result<void> server::answer_all() {
   std::vector<change> all;
   std::vector<node*> included;
-  bool has_unmarked_writes = false;
   std::size_t bytes = 0;
   for (const auto& n : nodes_) {
     if (n->asked.empty() || bytes > max_reply_bytes) continue;
-    has_unmarked_writes = note_writes(*n) || has_unmarked_writes;
     included.push_back(n.get());
     for (batch& b : n->asked)
       for (change& c : b.changes) {
@@ -219,9 +190,7 @@ result<void> server::answer_all() {
       }
   }
   const auto began = std::chrono::steady_clock::now();
-  result<void> ended = has_unmarked_writes ? file_->end_epoch() : result<void>{};
-  if (!ended && ended.error().code() != errc::limit) return ended;
-  const auto done = ended ? write_what_fits(*file_, all) : refuse_as_full(*file_, all);
+  const auto done = write_what_fits(*file_, all);
   if (!done) return done.error();
   const bool flushed = has_writes(all);
   // What has arrived before the replies leave comes from other callers.
@@ -237,18 +206,6 @@ result<void> server::answer_all() {
   return {};
 }
 
-/// Returns whether the node's waiting batches may write without marks. The releases that write
-/// marks are those that end their batches with a commit marker.
-bool server::note_writes(node& n) {
-  bool writes = false;
-  for (const batch& b : n.asked) {
-    if (!has_writes(b.changes)) continue;
-    writes = true;
-    n.writes_marks = n.writes_marks || b.changes.back().key == commit_marker_prefix;
-  }
-  return writes && !n.writes_marks;
-}
-
 /// Answers the node's batches, and removes the results of their changes from `versions`.
 result<void> server::answer(node& n, std::span<const written>& versions) {
   std::size_t bytes_read = 0;
@@ -258,14 +215,6 @@ result<void> server::answer(node& n, std::span<const written>& versions) {
     o.changes.assign(own.begin(), own.end());
     versions = versions.subspan(own.size());
     if (auto in_place = read(b, o, bytes_read); !in_place) return in_place;
-    if (!b.copy_to.empty()) {
-      const auto begun = start_copy(b.copy_to);
-      if (begun) {
-        copied_for_ = &n;
-        continue;  // answered when the copy has ended
-      }
-      o = {static_cast<std::uint8_t>(begun.error().code()), begun.error().why()->what};
-    }
     n.line.put(o);
   }
   n.line.send();
@@ -278,8 +227,7 @@ result<void> server::read(const batch& b, outcome& o, std::size_t& bytes) {
   for (const look& l : b.looks) {
     if (bytes > max_reply_bytes) break;
     auto found = file_->read(l);
-    if (found)
-      if (auto added = add_epoch(*file_, l, *found); !added) found = added.error();
+    if (found) add_epoch(*file_, l, *found);
     const std::size_t size = found ? reply_bytes(*found) : 0;
     // Only a single process can have written such a record.
     if (size > framed_connection::max_payload_bytes)
@@ -296,35 +244,6 @@ result<void> server::read(const batch& b, outcome& o, std::size_t& bytes) {
     o.looks.push_back(std::move(*found));
   }
   return {};
-}
-
-result<void> server::start_copy(const std::string& path) {
-  if (copy_.valid()) return error{errc::running, "another backup of the store is in progress"};
-  std::promise<result<void>> promise;
-  auto copy = promise.get_future();
-  try {
-    copy_thread_ =
-        std::jthread{[this, path, done = std::move(promise)](const std::stop_token& stop) mutable {
-          done.set_value(copy_store_to(*file_, path, stop));
-        }};
-  } catch (const std::system_error& failure) {
-    return error{errc::failed, std::string{"cannot start the backup: "} + failure.what()};
-  }
-  copy_ = std::move(copy);
-  return {};
-}
-
-/// Answers the client when its copy has ended, or cancels the copy if the client has left.
-void server::continue_copy() {
-  if (!copied_for_) copy_thread_.request_stop();
-  if (copy_.wait_for(0s) != std::future_status::ready) return;
-  const result<void> done = copy_.get();
-  if (!copied_for_) return;
-  copied_for_->line.put(
-      done ? outcome{}
-           : outcome{static_cast<std::uint8_t>(done.error().code()), done.error().why()->what});
-  copied_for_->line.send();
-  copied_for_ = nullptr;
 }
 
 }  // namespace coppice::store

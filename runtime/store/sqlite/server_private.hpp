@@ -9,12 +9,10 @@
 #include <chrono>
 #include <cstddef>
 #include <functional>
-#include <future>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -45,7 +43,7 @@ class server {
  private:
   struct node {
     framed_connection line;
-    bool greeted = false, writes_marks = false;
+    bool greeted = false;
     bool is_refused = false;  ///< it speaks another protocol
     std::vector<batch> asked{};
   };
@@ -57,21 +55,14 @@ class server {
   std::size_t waiting_changes() const;
   std::optional<std::chrono::steady_clock::duration> time_until_transaction() const;
   result<void> answer_all();
-  static bool note_writes(node& n);
   result<void> answer(node& n, std::span<const written>& versions);
   result<void> read(const batch& b, outcome& o, std::size_t& bytes);
-  result<void> start_copy(const std::string& path);
-  void continue_copy();
 
   std::unique_ptr<sqlite_file> file_;
   const int listening_;
   std::vector<std::unique_ptr<node>> nodes_;
   group_commit group_commit_;
   tombstone_sweeper sweeper_;
-  // For `batch::copy_to`.
-  std::future<result<void>> copy_;
-  std::jthread copy_thread_;
-  node* copied_for_ = nullptr;
 };
 
 }  // namespace coppice::store

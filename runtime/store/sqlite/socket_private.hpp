@@ -32,8 +32,6 @@ struct welcome {
 struct batch {
   std::vector<change> changes;
   std::vector<look> looks;
-  /// A path to copy the store to. Used if either side has no `backup_listener`.
-  std::string copy_to{};
 };
 /// The client sends the reads again that have no result in `looks`.
 struct outcome {

@@ -59,21 +59,6 @@ result<std::unique_ptr<sqlite_file>> sqlite_file::open(const std::string& path,
   return file;
 }
 
-result<int> sqlite_file::change_format(const std::string& path, int wanted,
-                                       const open_observer& observer) {
-  const auto opened = open(path, std::chrono::seconds{2}, {}, observer);
-  if (!opened) return opened.error();
-  sqlite_file& file = **opened;
-  const int before = store_format(file.db_);
-  if (wanted > before && !(has_rowids(file.db_) && can_shrink(file.db_)))
-    return file.wrong(errc::failed, "must be migrated to the current layout first");
-  file.records_.reset();
-  const auto changed = change_store_format(file.db_, wanted);
-  if (auto in_place = file.finish_write(); !in_place) return in_place.error();
-  if (changed) return before;
-  return file.wrong(errc::failed, "its format was not changed: " + changed.error().why()->what);
-}
-
 sqlite_file::sqlite_file(std::string path, const log_limits& limits) noexcept
     : path_(std::move(path)), log_limits_(limits) {}
 
@@ -158,7 +143,7 @@ result<void> sqlite_file::prepare(std::chrono::milliseconds wait, bool may_make,
   // Debian's SQLite would write zeros to every freed page, which doubles the cost of a queue block.
   run("PRAGMA secure_delete = FAST");
   run("PRAGMA cache_size = -16384; PRAGMA temp_store = MEMORY");
-  if (may_make) migrate_store_layout(db_, path_, observer.log);
+  if (may_make) migrate_store(db_, path_, observer.log);
   if (auto in_place = check_not_replaced(); !in_place) return in_place;
   if (auto prepared = prepare_statements(); !prepared) return prepared;
   page_bytes_ = select_number(db_, "PRAGMA page_size");
@@ -420,8 +405,14 @@ bool sqlite_file::release_pages(const shrink_policy::step& step) {
   return committed;
 }
 
-void sqlite_file::serve_backups() {
-  if (!backups_) backups_ = backup_listener::start(*this);
+result<void> sqlite_file::serve_backups() {
+  if (backups_) return {};
+  auto started = backup_listener::start(*this);
+  if (!started)
+    return wrong(started.error().code(),
+                 "cannot be backed up while this process runs: " + started.error().why()->what);
+  backups_ = std::move(*started);
+  return {};
 }
 
 result<record> sqlite_file::read(const look& l) {

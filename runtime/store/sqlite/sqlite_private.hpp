@@ -42,15 +42,15 @@ void limit_page_caches(std::uint64_t bytes);
 ///
 /// The file's `application_id` marks it as a store, and `user_version` is its format. Format 1 has
 /// two tables: `records` with `key`, `version` and `value`, and `store` with one row, the store's
-/// random `id` and a `version` that no commit has exceeded. It has two layouts, and every release
-/// can use both; see `record_table` and `migrate_store_layout`. Format 2 adds a `record_log`.
-/// Either may have the table `epoch`, which earlier releases ignore.
+/// random `id` and a `version` that no commit has exceeded. It has two layouts; see
+/// `record_table`. Format 2 adds a `record_log`. Opening a file migrates it; see `migrate_store`.
+/// Releases 0.5 to 0.8 have added a table `epoch`, which is ignored.
 ///
 /// Each time the file is opened, versions restart from the microseconds since 1970. A restored
 /// backup therefore reuses no version of the file that it replaces.
 class sqlite_file : public database {
  public:
-  /// That of new stores, and that of backups and of releases up to 0.3.
+  /// That of a store, and that of a backup.
   static constexpr int format = 2, format_without_log = 1;
 
   /// Waits up to the given time for another process to release the file. Creates a missing file;
@@ -60,9 +60,6 @@ class sqlite_file : public database {
                                                    const std::string& id = {},
                                                    const open_observer& observer = {},
                                                    const log_limits& limits = {});
-  /// Changes the format of a store that no process has open. Returns the previous one.
-  static result<int> change_format(const std::string& path, int wanted,
-                                   const open_observer& observer = {});
   ~sqlite_file() override;
 
   /// Writes all changes in one transaction, which is synced when this returns.
@@ -74,17 +71,10 @@ class sqlite_file : public database {
   result<std::uint64_t> next_version() override;
   bool sweep(std::uint64_t below = INT64_MAX, std::uint32_t most = UINT32_MAX) override;
   bool shrink() override;
-  /// Keeps the file's epoch, which the first write otherwise ends. A caller that does this must
-  /// call `end_epoch` before each write of a release without write marks.
-  void continue_epoch();
-  result<epoch> current_epoch() override;
-  /// Fails like a write.
-  result<void> end_epoch();
   /// Fails like a request if the files are no longer in place.
   result<void> check();
-  /// Lets `coppice store backup` copy the store while it is open, see `backup_listener`. Does
-  /// nothing if no socket can be created next to the file.
-  void serve_backups();
+  /// Lets `coppice store backup` copy the store while it is open, see `backup_listener`.
+  result<void> serve_backups();
   const std::string& path() const noexcept { return path_; }
   const std::string& id() const noexcept override { return id_; }
 
@@ -121,7 +111,6 @@ class sqlite_file : public database {
   int wal_frames_ = 0;
   int running_copies_ = 0;
   bool disk_full_ = false;  ///< at the last commit
-  bool may_have_epoch_ = true;
   std::string path_, id_;
   sqlite3* db_ = nullptr;
   std::uint64_t last_ = 0;  ///< the last version issued
