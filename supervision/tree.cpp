@@ -7,6 +7,8 @@
 #include <cstdio>
 #include <string_view>
 
+#include <boost/locale/utf.hpp>
+
 namespace coppice {
 
 namespace {
@@ -69,21 +71,10 @@ void append_text(const tree_node& n, int depth, std::string& out) {
 
 /// How many bytes of `text` are its first character in UTF-8 (RFC 3629); 0: there is none.
 std::size_t first_character(std::string_view text) {
-  const auto byte = [text](std::size_t i) -> unsigned {
-    return i < text.size() ? static_cast<unsigned char>(text[i]) : 0;
-  };
-  const unsigned first = byte(0), second = byte(1);
-  std::size_t size = 0;
-  if (first < 0x80) size = 1;
-  if (first >= 0xc2 && first <= 0xdf) size = 2;
-  if (first >= 0xe0 && first <= 0xef) size = 3;
-  if (first >= 0xf0 && first <= 0xf4) size = 4;
-  for (std::size_t i = 1; i < size; ++i)
-    if ((byte(i) & 0xc0) != 0x80) return 0;
-  const bool longer_than_need_be =
-      (first == 0xe0 && second < 0xa0) || (first == 0xf0 && second < 0x90);
-  const bool no_character = (first == 0xed && second > 0x9f) || (first == 0xf4 && second > 0x8f);
-  return longer_than_need_be || no_character ? 0 : size;
+  namespace utf = boost::locale::utf;
+  auto at = text.begin();
+  const bool is_valid = utf::is_valid_codepoint(utf::utf_traits<char>::decode(at, text.end()));
+  return is_valid ? static_cast<std::size_t>(at - text.begin()) : 0;
 }
 
 /// A reason holds what an exception said, which may be no UTF-8 at all; JSON has to be.

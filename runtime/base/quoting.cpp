@@ -52,8 +52,7 @@ std::string shortened(std::string_view text, std::size_t most) {
 
 std::string in_small_letters(std::string_view text) {
   std::string out{text};
-  for (char& c : out)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  for (char& c : out) c = small_letter(c);
   return out;
 }
 

@@ -23,6 +23,9 @@ std::string in_quotes(std::string_view text);
 std::string shortened(std::string_view text, std::size_t most = 60);
 
 /// Letters of ASCII; all else stays.
+constexpr char small_letter(char c) noexcept {
+  return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+}
 std::string in_small_letters(std::string_view text);
 
 }  // namespace coppice::detail

@@ -1,11 +1,14 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/config/text_private.hpp>
 
+#include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/config/app_table_private.hpp>
 
 #include <algorithm>
 #include <charconv>
 #include <iterator>
+
+#include <boost/locale/encoding_utf.hpp>
 
 namespace coppice::detail {
 
@@ -13,10 +16,7 @@ namespace {
 
 constexpr std::size_t longest_compared = 64;
 
-char folded(char c) {
-  if (c >= 'A' && c <= 'Z') return static_cast<char>(c - 'A' + 'a');
-  return c == '-' ? '_' : c;
-}
+char folded(char c) { return c == '-' ? '_' : small_letter(c); }
 
 std::size_t distance(std::string_view a, std::string_view b) {
   std::vector<std::size_t> before(b.size() + 1), last(b.size() + 1), now(b.size() + 1);
@@ -35,8 +35,6 @@ std::size_t distance(std::string_view a, std::string_view b) {
   }
   return last[b.size()];
 }
-
-bool continues(char c) { return (static_cast<unsigned char>(c) & 0xc0) == 0x80; }
 
 struct unit_name {
   std::string_view written;
@@ -177,57 +175,24 @@ std::string in_utf8(std::string_view text) {
   const bool large_first = text.starts_with("\xfe\xff");
   if ((!large_first && !text.starts_with("\xff\xfe")) || text.size() % 2 != 0)
     return std::string{text};
-  const auto unit = [&](std::size_t at) {
-    const auto first = static_cast<unsigned char>(text[at]);
-    const auto second = static_cast<unsigned char>(text[at + 1]);
-    return large_first ? char32_t{first} << 8 | second : char32_t{second} << 8 | first;
-  };
-  std::string out;
-  const auto add = [&out](char32_t bits) { out += static_cast<char>(bits); };
+  std::u16string units;
   for (std::size_t i = 2; i < text.size(); i += 2) {
-    char32_t c = unit(i);
-    if (c >= 0xd800 && c < 0xe000) {
-      const char32_t low = c < 0xdc00 && i + 3 < text.size() ? unit(i += 2) : 0;
-      if (low < 0xdc00 || low >= 0xe000) return std::string{text};
-      c = 0x10000 + ((c - 0xd800) << 10) + (low - 0xdc00);
-    }
-    if (c < 0x80) add(c);
-    else if (c < 0x800) add(0xc0 | c >> 6);
-    else if (c < 0x10000) add(0xe0 | c >> 12), add(0x80 | (c >> 6 & 0x3f));
-    else add(0xf0 | c >> 18), add(0x80 | (c >> 12 & 0x3f)), add(0x80 | (c >> 6 & 0x3f));
-    if (c >= 0x80) add(0x80 | (c & 0x3f));
+    const auto first = static_cast<unsigned char>(text[i]);
+    const auto second = static_cast<unsigned char>(text[i + 1]);
+    units += static_cast<char16_t>(large_first ? first << 8 | second : second << 8 | first);
   }
-  return out;
+  try {
+    return boost::locale::conv::utf_to_utf<char>(units, boost::locale::conv::stop);
+  } catch (const boost::locale::conv::conversion_error&) {
+    return std::string{text};
+  }
 }
 
 std::size_t first_not_utf8(std::string_view text) {
-  const auto byte = [text](std::size_t i) { return static_cast<unsigned char>(text[i]); };
-  for (std::size_t i = 0; i < text.size();) {
-    const unsigned char first = byte(i);
-    std::size_t more = 0;
-    // RFC 3629, section 4: the second byte's range keeps out overlong forms and surrogates.
-    unsigned char least = 0x80, most = 0xbf;
-    if (first < 0x80) {
-      ++i;
-      continue;
-    }
-    if (first >= 0xc2 && first <= 0xdf) {
-      more = 1;
-    } else if (first >= 0xe0 && first <= 0xef) {
-      more = 2;
-      if (first == 0xe0) least = 0xa0;
-      if (first == 0xed) most = 0x9f;
-    } else if (first >= 0xf0 && first <= 0xf4) {
-      more = 3;
-      if (first == 0xf0) least = 0x90;
-      if (first == 0xf4) most = 0x8f;
-    } else {
-      return i;
-    }
-    if (i + more >= text.size() || byte(i + 1) < least || byte(i + 1) > most) return i;
-    for (std::size_t k = 2; k <= more; ++k)
-      if (!continues(text[i + k])) return i;
-    i += more + 1;
+  namespace utf = boost::locale::utf;
+  for (auto at = text.begin(); at != text.end();) {
+    const auto offset = static_cast<std::size_t>(at - text.begin());
+    if (!utf::is_valid_codepoint(utf::utf_traits<char>::decode(at, text.end()))) return offset;
   }
   return text.size();
 }

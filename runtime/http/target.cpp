@@ -5,7 +5,8 @@
 #include <arpa/inet.h>
 
 #include <algorithm>
-#include <cctype>
+
+#include <boost/beast/core/string.hpp>
 
 namespace coppice::http {
 
@@ -46,13 +47,6 @@ std::optional<std::string> decode(std::string_view text, bool plus_is_space, boo
 bool is_number(std::string_view text) {
   return !text.empty() && text.size() <= 5 &&
          std::all_of(text.begin(), text.end(), [](char c) { return c >= '0' && c <= '9'; });
-}
-
-bool same_ignoring_case(std::string_view a, std::string_view b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](char x, char y) {
-    return std::tolower(static_cast<unsigned char>(x)) ==
-           std::tolower(static_cast<unsigned char>(y));
-  });
 }
 
 }  // namespace
@@ -118,7 +112,7 @@ bool names_loopback(std::string_view header) {
   in_addr binary;
   const bool four =
       host.starts_with("127.") && ::inet_pton(AF_INET, std::string{host}.c_str(), &binary) == 1;
-  return four || host == "[::1]" || same_ignoring_case(host, "localhost");
+  return four || host == "[::1]" || boost::beast::iequals(host, "localhost");
 }
 
 bool same_secret(std::string_view given, std::string_view expected) noexcept {
@@ -135,7 +129,7 @@ bool same_secret(std::string_view given, std::string_view expected) noexcept {
 std::string_view bearer_token(std::string_view authorization) noexcept {
   constexpr std::string_view scheme = "bearer ";
   if (authorization.size() <= scheme.size() ||
-      !same_ignoring_case(authorization.substr(0, scheme.size()), scheme))
+      !boost::beast::iequals(authorization.substr(0, scheme.size()), scheme))
     return {};
   return authorization.substr(scheme.size());
 }

@@ -37,13 +37,6 @@ std::string to_utf8(std::string_view text) {
   return out;
 }
 
-std::string small_letters(std::string_view text) {
-  std::string out{text};
-  for (char& c : out)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  return out;
-}
-
 std::string error_body(std::string_view error, std::string_view hint) {
   boost::json::object body;
   body["error"] = to_utf8(error);

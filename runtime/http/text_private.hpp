@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/base/quoting_private.hpp>
+
 #include <string>
 #include <string_view>
 
@@ -12,8 +14,7 @@ bool is_utf8(std::string_view text);
 /// anything, and JSON has to be UTF-8.
 std::string to_utf8(std::string_view text);
 
-/// Of ASCII: the names of headers and schemes.
-std::string small_letters(std::string_view text);
+using detail::in_small_letters;
 
 /// The JSON object with which everything is refused.
 std::string error_body(std::string_view error, std::string_view hint);

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/assert.hpp>
+#include <coppice/runtime/base/quoting_private.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -139,11 +140,9 @@ std::optional<refuse> objection(const welcome& from, const identity& me, std::st
 }
 
 bool same_name(std::string_view a, std::string_view b) noexcept {
-  const auto folded = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : int{c}; };
   if (a.ends_with('.')) a.remove_suffix(1);
   if (b.ends_with('.')) b.remove_suffix(1);
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [&folded](char x, char y) { return folded(x) == folded(y); });
+  return std::ranges::equal(a, b, {}, detail::small_letter, detail::small_letter);
 }
 
 std::string printable(std::string_view text, std::size_t most) {

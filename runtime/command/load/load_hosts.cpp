@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/command/load/load_hosts.hpp>
 #include <coppice/runtime/command/load/load_request.hpp>
 #include <coppice/runtime/config/formats.hpp>
@@ -22,8 +23,7 @@ struct url_parts {
 };
 
 std::string canonical_host(std::string host) {
-  for (char& c : host)
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  host = detail::in_small_letters(host);
   if (!host.starts_with('[')) return host;
   in6_addr binary{};
   std::array<char, INET6_ADDRSTRLEN> text{};

@@ -54,12 +54,12 @@ class openapi_writer {
         spellings_.try_emplace(shape, route.pattern, bound.parameters).first->second;
     object operation = with_member(
         "operationId",
-        unique_name(operation_ids_, small_letters(route.method) + '_' + identifier_in(path))
+        unique_name(operation_ids_, in_small_letters(route.method) + '_' + identifier_in(path))
             .c_str());
     add_inputs(operation, route, bound, names);
     operation["responses"] = responses(route);
     if (bound.is_authenticated) add_security(operation, route, bound);
-    paths_.emplace(path, object{}).first->value().as_object()[small_letters(route.method)] =
+    paths_.emplace(path, object{}).first->value().as_object()[in_small_letters(route.method)] =
         std::move(operation);
   }
 
