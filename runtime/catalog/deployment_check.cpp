@@ -154,13 +154,11 @@ void check_old_versions(const planned_deployment& plan, const build_description&
   for (const build_description& build : plan.running)
     for (const declared_type& type : build.types) note_need(type.written, false);
   for (const catalog_entry& entry : plan.stored.entries) note_need(entry, true);
-  const bool is_certain = plan.stored.is_complete &&
-                          std::ranges::none_of(plan.running, &build_description::is_inferred);
   for (const auto& [version, subject] : subjects) {
     const std::string which = "version " + std::to_string(version.second) + " of " + subject;
     if (needs.contains(version))
       found.old_versions.insert(which + " is still needed: " + needs[version]);
-    else if (is_certain)
+    else if (plan.stored.is_complete)
       found.old_versions.insert(which +
                                 " can be deleted from the program; older backups still need it" +
                                 broker_caveat(plan, next, version.first));

@@ -45,8 +45,7 @@ std::string rollout_gate::cause_of_hold(const unreadable_entry& entry,
     }
     if (is_new || presumed_readers_.contains(identity))
       presumed_readers_[identity].insert(peer.name);
-    const bool is_known = peer.said.now != catalog_announcement::phase::earlier_release;
-    return peer.name + (is_known ? " can" : " may be able to");
+    return peer.name + " can";
   }
   // A peer may examine an entry only after this node has announced it. The hold was a mistake if
   // all the peers that caused it are still serving, and now report that they cannot read it either.
