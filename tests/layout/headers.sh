@@ -1,22 +1,20 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
-# headers.sh ROOT: docs/compatibility.md says of each installed header whom it is for.
+# headers.sh ROOT: coppice.hpp includes the public headers of docs/compatibility.md, except those for
+# tests, engines and CAF, and no other header.
 set -u
 cd "$1" || exit 1
-failed=0
-installed() {
-  find actors supervision runtime -name '[!.]*.hpp' |
-    grep -vE '_private[.]hpp$|/detail/|^runtime/command/|^actors/caf/' |
-    sed -E 's,^(runtime/coppice|actors/version)[.]hpp$,/&,; s,^/[a-z]+/,,' |
-    cat - <(echo actors/caf/interop.hpp) | sort
+listed() {
+  sed -n '/^## Headers/,/^## /p' docs/compatibility.md | grep '^|' |
+    grep -oE '`[a-z][a-z_/]*[.]hpp`' | tr -d '`' | sort
 }
-named() { sed -n '/^## Headers/,/^## /p' docs/compatibility.md | grep -oE '`[a-z][a-z_/]*[.]hpp`' | tr -d '`' | sort; }
-while read -r header; do
-  echo "$header is installed, and docs/compatibility.md does not say for whom: name it there, or _private.hpp"
-  failed=1
-done < <(comm -23 <(installed) <(named))
-while read -r header; do
-  echo "$header stands in docs/compatibility.md, and is not installed: a release had it"
-  failed=1
-done < <(comm -13 <(installed) <(named))
-exit $failed
+public() {
+  {
+    sed -nE 's,^#include <coppice/(.*)>$,\1,p' runtime/coppice.hpp
+    echo coppice.hpp
+    printf '%s\n' actors/caf/interop.hpp actors/testing/*.hpp runtime/testing/*.hpp runtime/*/testing.hpp \
+      runtime/engines/*/engine.hpp | grep -v '_private[.]hpp$'
+  } | sort
+}
+diff --label docs/compatibility.md --label 'coppice.hpp, and the headers for tests, engines and CAF' \
+  --unified=0 <(listed) <(public)
