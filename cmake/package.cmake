@@ -26,7 +26,7 @@ set(package_dir ${CMAKE_INSTALL_LIBDIR}/cmake/coppice)
 configure_package_config_file(
   ${PROJECT_SOURCE_DIR}/cmake/coppice-config.cmake.in ${PROJECT_BINARY_DIR}/coppice-config.cmake
   INSTALL_DESTINATION ${package_dir})
-# Every release builds the programs of all earlier ones.
+# The examples and the manual of 0.8 ask for 0.4 to 0.8.
 write_basic_package_version_file(
   ${PROJECT_BINARY_DIR}/coppice-config-version.cmake COMPATIBILITY AnyNewerVersion)
 install(FILES ${PROJECT_BINARY_DIR}/coppice-config.cmake

@@ -31,7 +31,6 @@
 #include <coppice/actors/task.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/actors/trace.hpp>
-#include <coppice/coppice.hpp>`.
 #include <coppice/runtime/cluster/channel.hpp>
 #include <coppice/runtime/cluster/cluster.hpp>
 #include <coppice/runtime/cluster/cluster_of.hpp>

@@ -272,8 +272,8 @@ detail::cell* children::add_group(const detail::actor_type& type, const group_op
     throw bad_result{
         error{errc::invalid, "group \"" + spec.id +
                                  "\": a pool grows while requests wait for a free replica, so "
-                                 "`max_replicas` requires `max_in_flight` "
-                                 "(`in_hand`): set it, as in .max_in_flight = 1"}};
+                                 "`max_replicas` requires `max_in_flight`: "
+                                 "set it, as in .max_in_flight = 1"}};
   if (spec.rank != 0)
     throw bad_result{error{errc::invalid,
                            "group \"" + spec.id + "\": `rank` is " + std::to_string(spec.rank) +

@@ -273,7 +273,7 @@ endif()
 if(COPPICE_EXAMPLES)
   file(GLOB pages CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/docs/operating/*.md)
   list(FILTER pages EXCLUDE REGEX "/credentials.md$")  # examples/access.py runs it under load
-  list(FILTER pages EXCLUDE REGEX "/sizing.md$")  # it has no commands
+  list(FILTER pages EXCLUDE REGEX "/(sizing|old-data).md$")  # they have no commands to run
   list(FILTER pages EXCLUDE REGEX "/pg-auto-failover.md$")
   add_test(NAME runbooks.pg-auto-failover
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/failover/run.sh runbook ${PROJECT_BINARY_DIR})

@@ -6,7 +6,7 @@
 namespace coppice::store {
 
 /// No record has this key. A `look` at it returns the store's identity, which a restore changes.
-/// See docs/internals/epochs.md.
+/// See docs/internals/stamps.md.
 inline constexpr std::string_view epoch_key = "store/epoch";
 
 }  // namespace coppice::store

@@ -125,7 +125,7 @@ def a_labelled_actor_is_counted_and_found(page: Browser, shop: Shop) -> None:
     page.see("aside", "Label", markup("label"))
 
 
-def older_and_restarted_nodes_distort_no_count(page: Browser, shop: Shop) -> None:
+def restarted_nodes_distort_no_count(page: Browser, shop: Shop) -> None:
     actors, messages, text = page.run("""return (async () => {
       const load = name => import(new URL(name, document.querySelector('script[type=module]').src));
       const [{History}, {overview}] = await Promise.all(['history.js', 'overview.js'].map(load));
@@ -141,17 +141,14 @@ def older_and_restarted_nodes_distort_no_count(page: Browser, shop: Shop) -> Non
           node.summary.counters.messages = 100 * step;
           node.summary.gauges.actors = 7;
         }
-        const [, older, restarted] = cluster.nodes.map(node => node.summary);
-        delete older.counters.messages;
-        delete older.gauges.actors;
-        restarted.incarnation = String(step);
+        cluster.nodes[2].summary.incarnation = String(step);
         history.record(cluster, step);
       }
       const {actors, messages} = history.samples.at(-1);
       return [actors, messages, JSON.stringify(overview({cluster, history, params: {}}))];
     })()""", shop.token)
-    require((actors, messages) == (14, 50), f"{actors} actors, {messages} messages per second")
-    require("without 1 older node" in text and "NaN" not in text, "the older node is not set apart")
+    require((actors, messages) == (21, 100), f"{actors} actors, {messages} messages per second")
+    require("NaN" not in text, "a count is not a number")
 
 
 def short_node_names_stay_whole_at_each_width(page: Browser, shop: Shop) -> None:
@@ -434,7 +431,7 @@ STEPS = [
     the_tree_opens_breadth_first_within_its_limits,
     the_charts_show_traffic,
     a_labelled_actor_is_counted_and_found,
-    older_and_restarted_nodes_distort_no_count,
+    restarted_nodes_distort_no_count,
     short_node_names_stay_whole_at_each_width,
     a_crash_appears_with_its_cause,
     the_tree_works_by_keyboard_and_survives_a_refresh,

@@ -28,7 +28,7 @@ CLIENT = """
 
 
 def use_fleet() -> None:
-    cluster = Launched(Path(sys.argv[1]).resolve(), "examples/fleet/fleet", (2, 2), listen_flag="--listen",
+    cluster = Launched(Path(sys.argv[1]).resolve(), "examples/fleet/fleet", (2, 2),
                        arguments=["--origin", "ORIGIN"])
     origin, file = f"http://127.0.0.1:{cluster.door + 1}", cluster.folder / "cluster.toml"
     file.write_text(file.read_text().replace("ORIGIN", origin))

@@ -117,15 +117,12 @@ def each_call_has_its_row_of_the_reference(page: Browser, site: str) -> None:
         assert "Inherited by" not in page.texts(".contents")[0], f"{name} lists derived classes"
 
 
-def earlier_types_lead_to_the_standard_ones(page: Browser, site: str) -> None:
+def listener_types_have_their_pages(page: Browser, site: str) -> None:
     page.open(f"{site}api/index.html")
     page.click("td a", "http::listener_state")
     page.see(".title", "http::listener_state Struct")
     page.open(f"{site}api/classcoppice_1_1http_1_1listener.html")
     page.see(".contents", "#include <coppice/runtime/http/listener.hpp>", "Errors map to statuses")
-    page.open(f"{site}api/structcoppice_1_1queue__spec.html")
-    page.click(".textblock p:first-child a", "queue_options")
-    page.see(".title", "coppice::queue_options Struct")
 
 
 def navigation_lists_the_notes_of_each_release(page: Browser, site: str) -> None:
@@ -177,7 +174,7 @@ def main() -> int:
                              search_ranks_a_specific_page_above_the_guide,
                              builder_shows_its_calls,
                              each_call_has_its_row_of_the_reference,
-                             earlier_types_lead_to_the_standard_ones,
+                             listener_types_have_their_pages,
                              navigation_lists_the_notes_of_each_release,
                              reference_links_each_listed_name, reference_leads_to_durable_and_back,
                              search_from_an_api_page_finds_a_qualified_name):

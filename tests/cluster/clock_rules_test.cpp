@@ -146,15 +146,11 @@ TEST_CASE("an answer with impossible times overflows nothing") {
   CHECK(own.is_suspect());
 }
 
-TEST_CASE("clock gossip keeps its bytes, and the gossip of earlier releases has none") {
+TEST_CASE("clock gossip keeps its bytes") {
   using coppice::detail::clock_answer;
   using coppice::detail::clock_question;
   using namespace std::string_literals;
   const coppice::gossip both{.clock_question = clock_question{1},
                              .clock_answer = clock_answer{2, 3, true}};
   CHECK(coppice::detail::row_value(both) == "\x98\xc0\xc0\xa0\0\xc0\x91\x01\x93\x02\x03\xc3\xc0"s);
-  coppice::gossip earlier;
-  REQUIRE(coppice::detail::read_value("\x95\xc0\xc0\xa0\0\xc0"s, earlier));
-  CHECK_FALSE(earlier.clock_question);
-  CHECK_FALSE(earlier.clock_answer);
 }

@@ -60,13 +60,6 @@ struct opaque {
   std::shared_ptr<int> data;
 };
 
-struct gossip_of_release_0_4 {
-  std::map<std::uint32_t, std::uint8_t> known{};
-  std::optional<death_report> report{};
-  std::vector<suspect> blocking{};
-  bool is_reply = false;
-};
-
 template <class To, class From>
 To as_received(const From& sent) {
   std::vector<std::byte> bytes;
@@ -209,21 +202,11 @@ TEST_CASE("reports are bounded, and those without a suspect end no quarantine") 
   CHECK_FALSE(n.rules.merge({.id = 999, .actor = std::string(257, 'a')}, 0));
 }
 
-TEST_CASE("a peer's report has the age that the peer says, whatever the wall clocks show") {
+TEST_CASE("a peer's report has the age that the peer says") {
   crash_gossip news{.report = death_report{.id = 1, .at_ms = hour}, .report_age_ms = 3 * second};
-  for (const tick wall : {tick{0}, hour, 5 * hour})
-    CHECK(age_of_report(as_received<crash_gossip>(news), wall) == 3 * second);
-  CHECK(as_received<gossip_of_release_0_4>(news).report.value_or(death_report{}).id == 1);
+  CHECK(age_of_report(as_received<crash_gossip>(news)) == 3 * second);
   news.report_age_ms = -hour;
-  CHECK(age_of_report(news, hour) == 0);
-}
-
-TEST_CASE("a report from release 0.4 counts as new unless it is over a minute old") {
-  const auto news =
-      as_received<crash_gossip>(gossip_of_release_0_4{.report = death_report{.at_ms = hour}});
-  CHECK(age_of_report(news, 0) == 0);
-  CHECK(age_of_report(news, hour + 60 * second) == 0);
-  CHECK(age_of_report(news, 2 * hour) == hour);
+  CHECK(age_of_report(news) == 0);
 }
 
 TEST_CASE("a payload's hash ignores its idempotency key and the order of its maps") {

@@ -114,7 +114,7 @@ class intruder {
 
   coppice::wire::hello hello() const {
     coppice::wire::hello h;
-    h.newest = h.oldest = coppice::wire::newest_protocol;
+    h.newest = h.oldest = coppice::detail::protocol_version;
     h.cluster = "test";
     h.from = name_;
     h.to = "alpha";

@@ -107,8 +107,7 @@ TEST_CASE("overrides are sent to a peer until it has acknowledged them") {
   const auto after_restart = schedule.next(520, 2, {}).value();
   CHECK(after_restart.with_overrides);
   schedule.finish(before_restart.id, acknowledged, 530);
-  schedule.finish(after_restart.id, unsupported, 530);
-  CHECK_FALSE(schedule.next(30'000, 2, {}));
+  schedule.finish(after_restart.id, failed, 530);
   schedule.finish(schedule.next(31'000, 2, {}).value().id, acknowledged, 31'000);
   CHECK_FALSE(schedule.next(99'000, 2, {}));
 }

@@ -21,7 +21,7 @@ namespace {
 constexpr std::size_t first_peer = 0, second_peer = 1;
 
 hosted_group stock(std::uint64_t rank = 0) {
-  return {.path = "/shop/stock", .copies = 2, .rank = rank, .may_be_queue = false};
+  return {.path = "/shop/stock", .copies = 2, .rank = rank};
 }
 hosted_group news(std::uint64_t gaps = 0) {
   return {.path = "/shop/news", .copies = 1, .kind = group_kind::channel, .gaps = gaps};
@@ -97,7 +97,7 @@ TEST_CASE_FIXTURE(two_peers,
 TEST_CASE_FIXTURE(two_peers, "a reply shows which channels may have missed the peer's events") {
   const auto has_gap = [this](std::uint64_t confirmed, std::uint32_t session, std::uint64_t of) {
     const auto missed = peers.on_reply(first_peer, confirmed, session, {});
-    return missed && missed->runs("/shop/news") && missed->has_gap("/shop/news", of);
+    return missed && missed->runs("/shop/news") && missed->has_gap(of);
   };
   peers.on_announcement(first_peer, {.node = "beta", .groups = {news()}});
   REQUIRE(has_gap(1, 1, 1));
@@ -105,10 +105,6 @@ TEST_CASE_FIXTURE(two_peers, "a reply shows which channels may have missed the p
   SUBCASE("all in a new session") { CHECK(has_gap(1, 2, 1)); }
   SUBCASE("a new channel") { CHECK(has_gap(2, 1, 2)); }
   SUBCASE("no older channel beside a new one") { CHECK_FALSE(has_gap(2, 1, 1)); }
-  SUBCASE("after a lost reply, those whose peer does not count its gaps") {
-    peers.on_lost_reply(first_peer);
-    CHECK(has_gap(1, 1, 1));
-  }
 }
 
 TEST_CASE_FIXTURE(two_peers, "after a partition, only the same process gets a channel's events") {

@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 using coppice::store_agreement;
 using verdict = store_agreement::verdict;
 
-TEST_CASE("a node uses its store once every peer has answered; older peers announce none") {
+TEST_CASE("a node uses its store once every peer has answered, also without a store") {
   store_agreement node{2};
   node.propose("file", 10);
   node.hear(0, {});

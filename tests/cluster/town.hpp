@@ -213,7 +213,7 @@ class passers_by {
 
 inline bytes hello_frame(const std::function<void(coppice::wire::hello&)>& change) {
   coppice::wire::hello h;
-  h.newest = h.oldest = coppice::wire::newest_protocol;
+  h.newest = h.oldest = coppice::detail::protocol_version;
   h.cluster = "test";
   h.from = "gamma";
   h.to = "alpha";

@@ -156,8 +156,8 @@ TEST_CASE("the stamps of indexes and of the catalog keep their stored format") {
   store::table rows;
   golden_rows::load(rows, "stamp-rows.txt");
   store::record answer = rows.read(detail::epoch_stamps::question());
-  answer.value = "!epoch";
-  const detail::epoch_stamps stamps{answer, false};
+  answer.value = "epoch";
+  const detail::epoch_stamps stamps{answer};
   CHECK(stamps.is_current(stamps.of_catalog));
   const detail::index_view index{rows.read(detail::index_view::question("lockers", 1)), "lockers",
                                  1};

@@ -51,7 +51,7 @@ TEST_CASE("an index finds equal leading fields and a range of the next, in pages
   CHECK(s.keys({.equal = {"north"}}) == "d c a ");
 }
 
-TEST_CASE("a damaged page token is refused, and one of release 0.4 is accepted") {
+TEST_CASE("a damaged page token is refused") {
   site s;
   add_four(s);
   const auto next = [&] { return s.run.ask(s.by_region, find_keys{.limit = 2}).value().next; };
@@ -71,11 +71,6 @@ TEST_CASE("a damaged page token is refused, and one of release 0.4 is accepted")
     }
   }
   CHECK(is_refused(token + "gg"));
-
-  const std::string of_0_4 = "736e6f727468000070000000000000000963";
-  CHECK(s.keys({.after = of_0_4}) == "a d ");
-  detail::context_of(detail::core_of(s.run.system())).index_peers.needs_plain_tokens = true;
-  CHECK(next() == of_0_4);
 }
 
 TEST_CASE("indexed values sort as their types do") {
@@ -222,23 +217,13 @@ TEST_CASE("keys that alternate at the pace of a fill do not stall it") {
   CHECK(s.keys().size() == 8);
 }
 
-TEST_CASE("an index is checked after an earlier release may have written") {
+TEST_CASE("an index without a current stamp is checked after a full stop") {
   site s;
   add_four(s);
   CHECK(s.keys() == "b c a d ");
   s.overwrite("s/lockers/e", s.store.records().read({"s/lockers/b"}).value);
   s.overwrite("s/lockers/b", "");
-  SUBCASE("while no node was running") { s.restart(); }
-  SUBCASE("as a peer") {
-    detail::index_witness& peers = detail::context_of(detail::core_of(s.run.system())).index_peers;
-    peers.hear("beta", {{"lockers"}, true});
-    CHECK(has(s.keys(), "node beta"));
-    peers.lose("beta");
-    s.run.advance(1min);
-    CHECK(has(s.keys(), "node beta"));
-    peers.hear("beta", {});
-    s.run.advance(2s);
-  }
+  s.restart();
   CHECK(s.keys() == "e c a d ");
 }
 
@@ -296,20 +281,17 @@ TEST_CASE("a full stop repairs the late commit of a killed build without the ind
   CHECK_FALSE(scans_after_full_stop(s));
 }
 
-TEST_CASE("a stamp is current only under a proof or the declaration, and until it is outdated") {
+TEST_CASE("a stamp is current until the store's identity changes, or it is outdated") {
   using detail::epoch_stamps;
-  const auto stamps = [](const store::epoch& now, bool is_0_3_retired,
-                         std::vector<store::piece> rows = {}) {
-    return epoch_stamps{{0, now.value(), std::move(rows)}, is_0_3_retired};
+  const auto stamps = [](const std::string& identity, std::vector<store::piece> rows = {}) {
+    return epoch_stamps{{0, identity, std::move(rows)}};
   };
-  const std::uint64_t stamp = stamps({"a", true}, false).current;
-  CHECK(stamps({"a", true}, false).is_current(stamp));
-  CHECK(stamps({"a", false}, true).is_current(stamp));
-  CHECK_FALSE(stamps({"a", false}, false).is_current(stamp));
-  CHECK_FALSE(stamps({"b", false}, true).is_current(stamp));
-  CHECK_FALSE(stamps({}, true).is_current(stamps({}, true).current));
-  CHECK_FALSE(stamps({"a", true}, true, {epoch_stamps::outdating_row(1)}).is_current(stamp));
-  CHECK(stamps({"a", true}, false, {epoch_stamps::catalog_row(stamp)}).of_catalog == stamp);
+  const std::uint64_t stamp = stamps("a").current;
+  CHECK(stamps("a").is_current(stamp));
+  CHECK_FALSE(stamps("a").is_current(0));
+  CHECK_FALSE(stamps("b").is_current(stamp));
+  CHECK_FALSE(stamps("a", {epoch_stamps::outdating_row(1)}).is_current(stamp));
+  CHECK(stamps("a", {epoch_stamps::catalog_row(stamp)}).of_catalog == stamp);
 }
 
 TEST_CASE("a fill of several pages reports its progress, and an operator can force one") {

@@ -217,8 +217,6 @@ TEST_CASE_FIXTURE(backed_up, "a backup reaches a directory that the store proces
   auto serving = spawn({"serve"}, [&] { return tools::mount_private_disk(backups); });
   if (!serving.printed("durable actors keep") && serving.exit_code() == 77)
     return skip_test("mount namespaces are not available");
-  SUBCASE("through the backup socket") {}
-  SUBCASE("through the protocol of older releases") { REQUIRE(fs::remove(backup_socket_of(db))); }
   const std::size_t files = files_in(here.path).size();
   CHECK(run("backup", next).err == "");
   CHECK(value_of(next) == "new");

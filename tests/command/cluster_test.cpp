@@ -59,9 +59,6 @@ TEST_CASE("a node's token is fetched from where the file says it is") {
 TEST_CASE("a refusal is told with its hint, or by its number") {
   CHECK(refusal_in({.status = 404, .body = R"({"error":"no","hint":"look"})"}) == "no; look");
   CHECK(refusal_in({.status = 404, .body = R"({"error":"no"})"}) == "no");
-  CHECK(lacks_route({.status = 404, .body = R"({"error":"there is no /api/x","hint":"look"})"}));
-  CHECK_FALSE(
-      lacks_route({.status = 404, .body = R"({"error":"there is no /api/x in the tree"})"}));
   for (const char* body : {"", "<html>", "{}", "[]", R"({"error":1})"})
     CHECK(refusal_in({.status = 502, .body = body}) == "answered with status 502");
 }

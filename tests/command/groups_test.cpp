@@ -26,15 +26,15 @@ TEST_CASE("groups are shown with where they run, who else has them, and how fail
   node_groups gamma;
   gamma.name = "gamma";
   gamma.trouble = "nobody listens";
-  CHECK(
-      groups_table({*beta, gamma}) ==
-      "GROUP        NODE  COPIES  IN HAND  ELSEWHERE  WAITING  ALSO ON\n"
-      "/shop/stock  beta  1 of 2  3        0          4        alpha (bypassed), gamma (draining)\n"
-      "A node whose process ends is noticed at once, a silent one after 0.5 s to 0.7 s.\n"
-      "beta: is being drained\n"
-      "beta: 1 min 1 s ago 17 asks of /shop/stock came back from a lost node; the last was "
-      "answered after 12 ms\n"
-      "gamma: nobody listens\n");
+  CHECK(groups_table({*beta, gamma}) ==
+        "GROUP        NODE  REPLICAS  IN FLIGHT  ELSEWHERE  WAITING  ALSO ON\n"
+        "/shop/stock  beta  1 of 2    3          0          4        alpha (bypassed), gamma "
+        "(draining)\n"
+        "A node whose process ends is noticed at once, a silent one after 0.5 s to 0.7 s.\n"
+        "beta: is being drained\n"
+        "beta: 1 min 1 s ago 17 asks of /shop/stock came back from a lost node; the last was "
+        "answered after 12 ms\n"
+        "gamma: nobody listens\n");
 }
 
 TEST_CASE("a group with ranks is shown with the rank of each host") {
@@ -46,13 +46,13 @@ TEST_CASE("a group with ranks is shown with the rank of each host") {
   }
   nodes.back().report.groups.push_back({.path = "/unranked"});
   CHECK(groups_table(nodes).starts_with(
-      "GROUP        NODE  COPIES  IN HAND  ELSEWHERE  WAITING  ALSO ON  RANK\n"
-      "/shop/stock  beta  1 of 2  3        0          4        -        0 (on probation)\n"
-      "/shop/stock  beta  1 of 2  3        0          4        -        1 (start failed)\n"
-      "/shop/stock  beta  1 of 2  3        0          4        -        4294967295\n"
-      "/shop/stock  beta  1 of 2  3        0          4        -        0\n"
-      "/shop/stock  beta  1 of 2  3        0          4        -        -\n"
-      "/unranked    beta  0       0        0          0        -        -\n"));
+      "GROUP        NODE  REPLICAS  IN FLIGHT  ELSEWHERE  WAITING  ALSO ON  RANK\n"
+      "/shop/stock  beta  1 of 2    3          0          4        -        0 (on probation)\n"
+      "/shop/stock  beta  1 of 2    3          0          4        -        1 (start failed)\n"
+      "/shop/stock  beta  1 of 2    3          0          4        -        4294967295\n"
+      "/shop/stock  beta  1 of 2    3          0          4        -        0\n"
+      "/shop/stock  beta  1 of 2    3          0          4        -        -\n"
+      "/unranked    beta  0         0          0          0        -        -\n"));
 }
 
 TEST_CASE("each node's copy of a registry is shown below the groups") {

@@ -28,7 +28,6 @@ struct planned_restart {
   /// The nodes run this program with their current roles, and would run it again.
   void run(const program& groups) {
     for (planned_host& node : plan.nodes) {
-      node.running_roles = node.roles;
       http::group_report& report = node.running.emplace();
       for (const detail::declared_group& group : groups) {
         const auto is_host = [&group](const planned_host& x) {
@@ -55,13 +54,6 @@ struct planned_restart {
   }
   void hide_programs() {
     for (planned_host& node : plan.nodes) node.next.reset();
-  }
-  void report_as_release_0_7() {
-    for (planned_host& node : plan.nodes) {
-      if (!node.running) continue;
-      for (http::group_row& row : node.running->groups)
-        row = {.path = row.path, .places = row.places, .is_singleton = row.is_singleton};
-    }
   }
   std::string findings() {
     for (planned_host& node : plan.nodes)
@@ -92,13 +84,7 @@ TEST_CASE_FIXTURE(planned_restart, "a restart that leaves each group a host has 
     install({{stock.path, "store"}, job});
   }
   SUBCASE("a singleton is added") { install({stock, job, renamed_job}); }
-  SUBCASE("an upgrade from 0.7") { report_as_release_0_7(); }
-  SUBCASE("a rollback to 0.7") { hide_programs(); }
-  SUBCASE("a queue that 0.7 only fills, on one node") {
-    run({{"/shop/mail", std::string{detail::role_of_no_node}}});
-    report_as_release_0_7();
-    plan.nodes.resize(1);
-  }
+  SUBCASE("the programs are on other machines") { hide_programs(); }
   CHECK(findings() == "");
 }
 
@@ -106,7 +92,6 @@ TEST_CASE_FIXTURE(planned_restart, "an edit must not take a role from a group's 
   a().roles = b().roles = {"Data"};
   SUBCASE("with a described program") {}
   SUBCASE("with programs on other machines") { hide_programs(); }
-  SUBCASE("on nodes of 0.7") { report_as_release_0_7(); }
   SUBCASE("of a group that is added after the start") {
     a().roles = b().roles = {"data"};
     run({{stock.path, "data", false, true}});
@@ -116,13 +101,6 @@ TEST_CASE_FIXTURE(planned_restart, "an edit must not take a role from a group's 
   CHECK(
       findings().starts_with("refused: the group /shop/stock (role 'data') would lose its last "
                              "host, which is now a or b"));
-}
-
-TEST_CASE_FIXTURE(planned_restart, "a lost role is a warning if nothing tells who needs it") {
-  a().roles = b().roles = {"Data"};
-  report_as_release_0_7();
-  hide_programs();
-  CHECK(findings().starts_with("warning: no running node keeps the role 'data'"));
 }
 
 TEST_CASE_FIXTURE(planned_restart, "a build must not give a group a role that no node has") {
@@ -175,7 +153,6 @@ TEST_CASE_FIXTURE(planned_restart, "a renamed singleton is refused") {
   install({stock, renamed_job});
   SUBCASE("on all nodes") {}
   SUBCASE("on one node") { restart({"b"}); }
-  SUBCASE("from 0.7") { report_as_release_0_7(); }
   CHECK(findings().starts_with(
       "refused: the new build no longer has the singleton /shop/job, and adds /shop/task"));
 }
@@ -199,18 +176,10 @@ TEST_CASE_FIXTURE(planned_restart, "a group may be dropped, unless a node that s
   CHECK(findings().starts_with("refused: the group /shop/stock (role 'data') would lose its last"));
 }
 
-TEST_CASE("a node hosts a keyed group without active actors if it, or else a peer, says so") {
+TEST_CASE("a node hosts a keyed group without active actors if it says so") {
   node_groups node{.name = "a", .report = {.groups = {{.path = "/shop/stock"}}}};
-  node_groups door = node;
-  door.name = "door";
-  CHECK(paths_hosted_by(node, {door}).empty());
-  CHECK(only_here(node, paths_hosted_by(node, {})) == "/shop/stock");
-  door.report.groups[0].places = {{"a", 1, "up"}};
-  CHECK(only_here(node, paths_hosted_by(node, {door})) == "/shop/stock");
-
-  node.report.groups[0].is_hosted = false;
-  CHECK(paths_hosted_by(node, {}).empty());
+  CHECK(paths_hosted_by(node).empty());
   node.report.groups[0].is_hosted = true;
   node.report.groups[0].role = "data";
-  CHECK(only_here(node, paths_hosted_by(node, {})) == "/shop/stock (role 'data')");
+  CHECK(only_here(node, paths_hosted_by(node)) == "/shop/stock (role 'data')");
 }

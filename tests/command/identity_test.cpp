@@ -43,17 +43,15 @@ class recording_node {
 
   std::atomic<const char*> cluster;
   std::atomic<const char*> successor{nullptr};  ///< has the address after the next recorded request
-  std::atomic<bool> is_older{false};  ///< like releases 0.1 to 0.6
 
  private:
   http::response answer(const http::request& r) {
-    if (r.path == "/health/identity" && is_older)
-      return http::refusal(404, "there is no such path");
     if (!r.authorised && !r.path.starts_with("/health/"))
       return http::refusal(401, "needs a token");
     if (r.path == "/health/identity" || r.path == "/api/members")
       return {.body = R"({"ready":true,"reasons":[],"node":"node-0","incarnation":"0","up_ms":1,)"
-                      R"("actors":1,"restarts":0,"dead_letters":0,"members":[],"cluster":")" +
+                      R"("actors":1,"restarts":0,"dead_letters":0,"members":[],)"
+                      R"("protocol":2,"cluster":")" +
                       std::string{cluster} + "\"}"};
     const std::lock_guard lock{mutex_};
     paths_ += r.path + ' ';
@@ -153,11 +151,9 @@ TEST_CASE_FIXTURE(two_projects, "no command sends a request to a node of another
                                                           {"store move", "--shard 1 --cancel"},
                                                           {"store recover", "--member 1 --yes"}};
   const std::set<std::string> calls_no_node{
-      "up",         "run",          "help",           "state",
-      "store",      "store serve",  "store upgrade",  "store downgrade",
-      "config",     "config check", "config explain", "config reference",
-      "cert",       "cert init",    "cert issue",     "cert store",
-      "cert revoke"};
+      "up",          "run",       "help",         "state",          "store",
+      "store serve", "config",    "config check", "config explain", "config reference",
+      "cert",        "cert init", "cert issue",   "cert store",     "cert revoke"};
   const std::set<std::string> commands = all_commands();
   REQUIRE(commands.contains("state erase"));
   for (const std::string& name : commands)
@@ -165,8 +161,6 @@ TEST_CASE_FIXTURE(two_projects, "no command sends a request to a node of another
         (refused.contains(name) || without_target.contains(name) || calls_no_node.contains(name)),
         "add this command to a list above: ", name);
 
-  SUBCASE("of this release") {}
-  SUBCASE("of an earlier release") { other.is_older = true; }
   for (const auto& [name, arguments] : refused) check_refused(name + ' ' + arguments);
   for (const auto& [name, arguments] : without_target) CHECK(run(name + ' ' + arguments).code != 0);
   CHECK(other.take_paths() == "");
@@ -180,12 +174,10 @@ TEST_CASE_FIXTURE(two_projects, "another cluster's node is not taken for an abse
 
 TEST_CASE_FIXTURE(two_projects, "a request uses the connection on which the cluster was named") {
   other.cluster = "blog";
-  SUBCASE("by this release") {}
-  SUBCASE("by an earlier release") { other.is_older = true; }
   CHECK(run("stop node-0").code == 0);
   CHECK(other.take_paths() == "/api/stop ");
   CHECK(other.counts().connections == 1);
-  CHECK(other.counts().requests == (other.is_older ? 3 : 2));
+  CHECK(other.counts().requests == 2);
 }
 
 TEST_CASE_FIXTURE(two_projects, "a long command ends when another cluster takes over the address") {
@@ -208,19 +200,6 @@ TEST_CASE_FIXTURE(two_projects, "one foreign address does not keep a command fro
 TEST_CASE_FIXTURE(two_projects, "--allow sends load to a host on which another cluster answers") {
   CHECK(run("load --allow localhost --rate 100 --for 10ms http://" + other.address()).code == 0);
   CHECK(other.take_paths() == "/ ");
-}
-
-TEST_CASE_FIXTURE(two_projects, "without its token, an earlier release gets only health checks") {
-  recording_node guarded{"blog", {.token = "s3cret"}};
-  guarded.is_older = true;
-  write(entry("node-0", guarded.address()));
-  CHECK(run("stop node-0").err == "node-0: needs a token\n");
-  CHECK(run("health node-0").code == 0);
-  CHECK(guarded.take_paths() == "/health/ready ");
-
-  guarded.cluster = "shop";
-  write(entry("node-0", guarded.address()) + "http_token = 'file:" + file("token", "s3cret") + "'");
-  check_refused("health node-0");
 }
 
 TEST_CASE_FIXTURE(two_projects, "a server that names no cluster gets no request") {

@@ -9,15 +9,12 @@
 
 using namespace coppice::command;
 
-TEST_CASE("a node's missing children stand below its line; an older node tells of none") {
+TEST_CASE("a node's missing children stand below its line") {
   const auto members = [](const std::string& more) {
     return R"({"node":"alpha","ready":true,"reasons":[],"incarnation":"9f31","up_ms":5,"actors":1,)"
            R"("restarts":2,"dead_letters":3,"members":[])" +
            more + '}';
   };
-  const auto older = read_members(members(""));
-  REQUIRE(older);
-  CHECK(older->missing.empty());
   const auto row = read_members(members(R"(,"missing":["/shop/a is parked: no paper"])"));
   REQUIRE(row);
   CHECK(status_table({*row}).ends_with("\n  /shop/a is parked: no paper\n"));

@@ -144,20 +144,6 @@ TEST_CASE_FIXTURE(nodes_with_modes, "a node works with a mode file that it canno
   CHECK(contains(text_of("alpha.log"), "cannot read the mode overrides in " + path));
 }
 
-TEST_CASE_FIXTURE(nodes_with_modes, "a node of an older release is named") {
-  start(alpha);
-  http::server old{{.address = config->nodes[beta].http}, [](const http::request&) {
-                     return http::response{
-                         .body = R"({"ready":true,"reasons":[],"node":"beta","incarnation":"0",)"
-                                 R"("up_ms":1,"actors":1,"restarts":0,"dead_letters":0,)"
-                                 R"("cluster":"shop","members":[]})"};
-                   }};
-  REQUIRE(old.start());
-  const tools::said set = run({"mode", "basic", "on"});
-  CHECK(set.out == "alpha: mode basic is set to on\n");
-  CHECK(set.err == "beta: runs an older release, which has no degraded modes\n");
-}
-
 TEST_CASE_FIXTURE(nodes_with_modes, "coppice status shows a group only while it is overloaded") {
   start(alpha);
   detail::metric_series& overloaded =

@@ -66,8 +66,8 @@ TEST_CASE("dead letters are listed by a line each, and one is told whole") {
       R"({"at_ms":3000,"times":1,"code":"timeout","may_be_handled":true,"why":"late\u001b[0m"}],)"
       R"("event":["7","a"]}]})";
   CHECK(*letters_text(letters, false) ==
-        "NUMBER  TRIES  SINCE                MAYBE    LAST CAUSE\n"
-        "17      3      1970-01-01 00:01:01  handled  late [0m\n");
+        "NUMBER  ATTEMPTS  SINCE                MAYBE    LAST CAUSE\n"
+        "17      3         1970-01-01 00:01:01  handled  late [0m\n");
   CHECK(*letters_text(letters, true) ==
         "put      1970-01-01 00:00:01\n"
         "given up 1970-01-01 00:01:01 after 3 tries\n"

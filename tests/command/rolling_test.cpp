@@ -274,11 +274,3 @@ TEST_CASE(
   CHECK(next.what == kind::restart);
   CHECK(next.node == "n0");
 }
-
-TEST_CASE("only for a node of an older release does a reason's text say that it is held back") {
-  node_row row{.name = "alpha", .reasons = {"the node is held back, because of its data"}};
-  CHECK(is_held_back(row));
-  row.held_back = false;
-  CHECK_FALSE(is_held_back(row));
-  CHECK(is_held_back({.name = "alpha", .held_back = true}));
-}

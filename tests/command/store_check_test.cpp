@@ -26,9 +26,8 @@ struct running_node {
         coppice::store::fingerprint(coppice::store::sqlite_file::open(db, 0ms).value()->id());
   }
   /// Empty if the restart may begin.
-  std::string objection(const std::optional<coppice::store_config>& started_with = {}) const {
-    const auto checked =
-        coppice::command::check_store(config, here.path + "/cluster.toml", {row}, started_with);
+  std::string objection() const {
+    const auto checked = coppice::command::check_store(config, here.path + "/cluster.toml", {row});
     return checked ? "" : checked.error().message();
   }
   /// A server of this test that is not running.
@@ -73,17 +72,6 @@ TEST_CASE_FIXTURE(running_node, "a single node's --data names its store") {
   CHECK(objection().empty());
   config.nodes[0].directory = here.path + "/elsewhere";
   CHECK(contains(objection(), "two stores"));
-}
-
-TEST_CASE_FIXTURE(running_node, "the store of older nodes may not change under `up`") {
-  row = {.name = "alpha"};
-  const coppice::store_config before{.file = here.path + "/x.db"};
-  config.store = before;
-  CHECK(objection(before).empty());
-  config.store = {.url = absent_server()};
-  CHECK(contains(objection(before), "upgrade them first"));
-  row.config_digest = "1";  // a current node whose program needs no store
-  CHECK(objection(before).empty());
 }
 
 TEST_CASE_FIXTURE(running_node, "a full server prevents a restart, and a full file does not") {

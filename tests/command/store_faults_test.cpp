@@ -80,7 +80,7 @@ struct full_disk {
 void commit_and_crash(const std::string& path) {
   tools::process child{[&]() -> int {
     const auto file = open_store(path);
-    file->serve_backups();
+    REQUIRE(file->serve_backups());
     ::_exit(insert(*file, "a") ? 0 : 1);
   }};
   REQUIRE(child.exit_code() == 0);
@@ -139,7 +139,7 @@ TEST_CASE("a killed store keeps its identity only if it keeps its commits") {
   SUBCASE("the WAL is deleted just before the kill") {}
   tools::process child{[&]() -> int {
     const auto file = open_store(db);
-    file->serve_backups();
+    REQUIRE(file->serve_backups());
     if (!insert(*file, "a")) return 1;
     if (deleted) fs::remove(db + "-wal");
     ::_exit(noticed && insert(*file, "b") ? 1 : 0);
@@ -205,7 +205,7 @@ TEST_CASE("the advised command saves a store whose directory was deleted") {
   const std::string db = f.path + "/data/s.db";
   fs::create_directory(f.path + "/data");
   auto file = open_store(db);
-  file->serve_backups();
+  REQUIRE(file->serve_backups());
   REQUIRE(insert(*file, "a"));
   fs::remove_all(f.path + "/data");
   std::string advice = insert(*file, "b").error().message();

@@ -159,7 +159,7 @@ TEST_CASE("a store that does not answer for ten seconds is taken for hanging") {
   coppice::command::pulse::time_point now{};
   p.begin(now);
   bool has_heartbeats = false;
-  SUBCASE("of an earlier release") {}
+  SUBCASE("without heartbeats") {}
   SUBCASE("with a slow disk") { has_heartbeats = true; }
   for (int i = 0; i < 49; ++i) {
     if (has_heartbeats) p.on_heartbeat();

@@ -31,17 +31,14 @@ TEST_CASE("failures at the listener of another node count") {
   CHECK_FALSE(judge_failures({}, {{"a", {3}}, {"b", {3, {90, 30}}}}, "a").empty());
 }
 
-TEST_CASE("frames are judged apart from requests, and an earlier release's errors only excuse") {
+TEST_CASE("frames are judged apart from requests, and a refusal is no failure") {
   const std::string errors =
       "coppice_http_frames_total{outcome=\"error\"} 30\n"
       "coppice_http_responses_total{code=\"200\"} 9000\n";
-  const auto earlier_release = read_counters(errors),
-             sold_out = read_counters(errors + "coppice_failures_total{kind=\"frame\"} 0\n"),
+  const auto sold_out = read_counters(errors + "coppice_failures_total{kind=\"frame\"} 0\n"),
              broken = read_counters(errors + "coppice_failures_total{kind=\"frame\"} 30\n");
   CHECK(is_worse(sold_out, broken));
   CHECK_FALSE(is_worse({1}, sold_out));
-  CHECK_FALSE(is_worse({1}, earlier_release));
-  CHECK_FALSE(is_worse(earlier_release, broken));
 }
 
 TEST_CASE("TCP connections count against a build only if their actors fail to start") {
@@ -57,25 +54,13 @@ TEST_CASE("TCP connections count against a build only if their actors fail to st
   CHECK(judge_failures({}, {{"a", with_starts(0, 30)}}, "a").starts_with("30 of 30 TCP conn"));
   CHECK_FALSE(is_worse(with_starts(50, 0), with_starts(100, 4)));
   CHECK_FALSE(is_worse(with_starts(0, 30), with_starts(0, 30)));
-
-  const watched_counters earlier_release = read_counters(
-      "coppice_tcp_closed_total{listener=\"/l\",reason=\"start_failed\"} 30\n"
-      "coppice_tcp_closed_total{listener=\"\",reason=\"closed\"} 9000\n");
-  CHECK_FALSE(is_worse(earlier_release, with_starts(0, 30)));
 }
 
-TEST_CASE("crashes in deliveries do not count, unless an earlier release cannot tell them apart") {
+TEST_CASE("crashes in deliveries do not count") {
   const std::string crashes = "coppice_crashes_total 9\n";
-  CHECK(is_worse({1}, read_counters(crashes)));
   CHECK(is_worse({1}, read_counters(crashes + "coppice_failures_total{kind=\"crash\"} 9\n")));
   CHECK_FALSE(is_worse(
       {1}, read_counters(crashes + "coppice_failures_total{kind=\"delivery_crash\"} 9\n")));
-}
-
-TEST_CASE("each failed extra retry on a node of release 0.5 excuses one crash") {
-  const watched_counters retrying = read_counters("coppice_failures_total{kind=\"extra_retry\"} 9");
-  CHECK(judge_failures({}, {{"a", {.crashes = 9}}, {"b", retrying}}, "a").empty());
-  CHECK_FALSE(judge_failures({}, {{"a", {.crashes = 20}}, {"b", retrying}}, "a").empty());
 }
 
 TEST_CASE("a failed extra retry excuses a crash only if a consumer's request has met one") {
@@ -126,9 +111,6 @@ TEST_CASE("failing starts count unless the same group failed to start before the
   const watched_counters now = read_counters(R"(coppice_failing_starts{group="/a \"b"} 3)");
   CHECK(judge_starts({}, now) == "/a \"b has failed to start 3 times in a row");
   CHECK(judge_starts({.lifetime = {{"other", now}}}, now).empty());
-  CHECK(judge_starts({.missing = {"/a \"b/0 is parked: start_failed"}}, now).empty());
-  CHECK_FALSE(judge_starts({.missing = {"/a \"b/0 is parked: crashed"}}, now).empty());
-  CHECK_FALSE(judge_starts({.missing = {"/a \"bc is parked: start_failed"}}, now).empty());
 
   const watched_counters twice{.failing_starts = {{"/a", 2}}};
   CHECK(judge_starts({}, twice).empty());

@@ -178,8 +178,8 @@ TEST_CASE_FIXTURE(tools::folder, "a single node reports its groups' roles, and t
   const command::node_groups got = command::read_groups(text.value()).value();
   std::set<std::string> rows;
   for (const http::group_row& row : got.report.groups)
-    rows.insert(row.path + " '" + row.role.value_or("?") + "'" +
-                (row.is_hosted == true ? " hosted" : "") + (row.is_added_later ? " later" : ""));
+    rows.insert(row.path + " '" + row.role.value_or("?") + "'" + (row.is_hosted ? " hosted" : "") +
+                (row.is_added_later ? " later" : ""));
   const std::set<std::string> expected{"/shop/annex/floor/beds '' hosted later",
                                        "/shop/main/floor/beds 'data' hosted"};
   CHECK_MESSAGE((rows == expected), text.value());

@@ -193,33 +193,6 @@ TEST_CASE("a paused peer is slow, a killed one is unreachable, and its failover 
   CHECK(shop.event("failover", "/shop/clerks", "sent again").is_object());
 }
 
-TEST_CASE("a peer of an earlier release is shown as such, and neither node logs that") {
-  shop_cluster shop;
-  coppice::system home{{.workers = 1}};
-  cluster_options part = cluster_part(shop.config, "beta");
-  std::atomic<int> warnings{0};
-  part.log = [&](cluster_options::weight how, const std::string& text) {
-    if (how == cluster_options::weight::warning && text.find("dashboard") != std::string::npos)
-      ++warnings;
-  };
-  wire::socket_options sockets = socket_part(shop.config, "beta");
-  sockets.actors = &home;
-  const auto without_dashboard = cluster_shell_access::make(
-      home, std::move(part), std::make_unique<wire::socket_carrier>(std::move(sockets)));
-  REQUIRE(cluster_shell_access::of(*without_dashboard).start());
-  node& alpha = shop.start("alpha");
-
-  CHECK(shop.sees("alpha", 1, "unsupported"));
-  CHECK(shop.get("alpha", "nodes/beta/children").status == 501);
-  CHECK(alpha.metrics().dead_letters == dead_letter_counts{});
-  CHECK(home.dead_letters() == dead_letter_counts{});
-  CHECK(warnings == 0);
-  REQUIRE(alpha.stop(60s));
-  CHECK(shop.folder.text("alpha.log").find("dashboard") == std::string::npos);
-
-  cluster_shell_access::of(*without_dashboard).stop(5s);
-}
-
 TEST_CASE("an action on another node needs the admin role, and is audited on both nodes") {
   shop_cluster shop;
   const std::string clerk_path = R"({"path":"/shop/clerk"})";
@@ -246,7 +219,7 @@ TEST_CASE("an action on another node needs the admin role, and is audited on bot
        {dashboard::node_request{"kill", {}, clerk_path}, dashboard::node_request{"state/list"},
         dashboard::node_request{"letters", {{"queue", "jobs"}, {"number", "1"}}}})
     CHECK(beta.outside().ask(*there, dashboard::peer_read{request}, 60s)->status == 403);
-  CHECK(beta.outside().ask(*there, dashboard::peer_read{{"newer"}}, 60s)->status == 501);
+  CHECK(beta.outside().ask(*there, dashboard::peer_read{{"unknown"}}, 60s)->status == 404);
   CHECK(gamma.metrics().crashes == 0);
 
   CHECK(shop.post("alpha", "nodes/gamma/kill", clerk_path)["/killed"] == "/shop/clerk");

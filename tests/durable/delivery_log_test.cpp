@@ -111,13 +111,6 @@ TEST_CASE("each message is applied exactly once, whatever happens to its deliver
     }
 }
 
-TEST_CASE("deliveries from an older node, which reports nothing, are judged one by one") {
-  delivery_log log;
-  log.record(7, {});
-  CHECK(log.judge(5, {}) == delivery_verdict::fresh);
-  CHECK(log.judge(7, {}) == delivery_verdict::duplicate);
-}
-
 TEST_CASE("a keyed actor that continues a singleton's log applies lower numbers of its own key") {
   delivery_log log;
   const delivery_progress told{.floor = 3};

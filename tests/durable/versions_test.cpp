@@ -141,11 +141,10 @@ TEST_CASE("a field appended to a version is preserved, and no upgrade drops it")
   CHECK(loaded<exact>{old.commit().value()}.refuses("would lose"));
 }
 
-TEST_CASE("the size limit applies to each form, and release 0.3 sees only the first") {
+TEST_CASE("the size limit applies to each form") {
   const std::string record = record_of(cents{250, {{1, std::string(1'000'000, 'x')}}});
   CHECK(loaded<cents>{record}.state.price == 250);
   CHECK(loaded<cents>{loaded<euros>{record}.commit().value()}.state.price == 250);
-  CHECK(record.size() - record.rfind(shape_of<euros>()) < 1U << 20);
   CHECK_FALSE(loaded<cents>{cents{250, {{1, std::string(1'100'000, 'x')}}}}.commit());
 }
 

@@ -114,38 +114,12 @@ TEST_CASE("PostgreSQL expires tombstones, and no other value that starts with by
   expires_only_tombstones(shop, [&one] { one.sql("UPDATE coppice_records SET version = 1"); });
 }
 
-TEST_CASE("an epoch on etcd ends when an earlier release takes a number") {
+TEST_CASE("etcd's number is read if text follows it, as releases 0.5 to 0.8 have stored it") {
   const servers::etcd one{1};
-  server_options to = options_of(one);
-  const epoch first = opened(to)->current_epoch().value();
-  CHECK_FALSE(first.id.empty());
-  CHECK_FALSE(first.is_proof);
-  const std::uint64_t number = opened(to)->take_number().value();
-  CHECK(opened(to)->current_epoch()->id == first.id);
-  CHECK(
-      one.etcdctl("get --print-value-only shop/number").starts_with(std::to_string(number) + ' '));
-
-  one.etcdctl("put shop/number " + std::to_string(number + 1));
-  CHECK(opened(to)->take_number().value() > number + 1);
-  to.has_replicas = true;
-  const epoch second = opened(to)->current_epoch().value();
-  CHECK(second.id != first.id);
-  CHECK(second.is_proof);
-}
-
-TEST_CASE("an epoch on PostgreSQL is a proof until an earlier release has connected") {
-  const servers::postgresql one;
-  server_options to = options_of(one);
-  const auto running = opened(to);
-  const epoch first = running->current_epoch().value();
-  CHECK(first.is_proof);
-  CHECK(opened(to)->current_epoch()->value() == first.value());
-
-  one.sql("UPDATE coppice_stores SET number = number + 1 WHERE cluster = 'shop'");
-  CHECK(running->current_epoch()->id.empty());
-  const epoch second = opened(to)->current_epoch().value();
-  CHECK_FALSE(second.id.empty());
-  CHECK(second.id != first.id);
-  CHECK_FALSE(second.is_proof);
-  CHECK(opened(to)->current_epoch()->value() == second.value());
+  const server_options to = options_of(one);
+  const std::uint64_t stored = opened(to)->take_number().value() + 1'000'000'000'000;
+  one.etcdctl("put shop/number '" + std::to_string(stored) + " 5f3a'");
+  const std::uint64_t next = opened(to)->take_number().value();
+  CHECK(next > stored);
+  CHECK(opened(to)->take_number().value() > next);
 }

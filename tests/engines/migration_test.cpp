@@ -176,7 +176,7 @@ TEST_CASE("a backup under write load is one consistent snapshot") {
   SUBCASE("SQLite") {
     cluster.use_file("shop.db");
     const auto file = sqlite_file::open(cluster.file("shop.db"), 0ms).value();
-    file->serve_backups();
+    REQUIRE(file->serve_backups());
     check_backups_under_load(cluster, *file, keys);
   }
   SUBCASE("PostgreSQL") { check_servers(options_of(servers::postgresql{})); }

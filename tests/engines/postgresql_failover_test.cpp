@@ -49,7 +49,9 @@ class closing_proxy {
 /// Publishes its fencing token while it runs, and 0 otherwise.
 class token_holder : public coppice::singleton_actor<> {
  public:
-  explicit token_holder(std::atomic<std::uint64_t>* token) : token_(token) { *token_ = term(); }
+  explicit token_holder(std::atomic<std::uint64_t>* token) : token_(token) {
+    *token_ = fencing_token(*this);
+  }
   ~token_holder() { *token_ = 0; }
 
  private:

@@ -23,7 +23,6 @@ class each_request {
     add([](database& store) { return put(store, {"new", 0, "2"}); });
     add([](database& store) { return store.read({"a"}); });
     add([](database& store) { return store.read({"", 10, "a", "b"}); });
-    add([](database& store) { return store.current_epoch(); });
     add([](database& store) { return store.take_number(); });
     add([=](database& store) { return put(store, {"a", version, "", true}); });
     add([=](database& store) { return put(store, {"a", version + 1, "", true}); });

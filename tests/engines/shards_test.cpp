@@ -53,7 +53,6 @@ TEST_CASE_FIXTURE(mixed_shards, "engines admit only requests with a shard's curr
   for (auto& one : nodes) CHECK(one.get() == list.value());
   CHECK(postgresql.sql("SELECT format FROM coppice_stores WHERE cluster = 'shop'") == "2");
   CHECK(decode_etcd_mark(etcd.etcdctl("get --print-value-only shop/store")).written_as == 2);
-  CHECK(connect()->open(urls[0], list.shards[0].id).value()->current_epoch().value().is_proof);
 
   for (const std::size_t shard : {1U, 2U}) {
     const std::string &url = urls[shard], &id = list.shards[shard].id;

@@ -44,8 +44,7 @@ def send(port: int, method: str, target: str, body: str) -> int:
 
 def check_example(name: str) -> None:
     chance = random.Random(1)
-    cluster = Launched(BUILD, f"examples/{name}/{name}", (1, 1),
-                       listen_flag="--listen" if name == "starter" else "--listen")
+    cluster = Launched(BUILD, f"examples/{name}/{name}", (1, 1))
     with open(cluster.folder / "cluster.toml", "a") as file:
         file.write(f"roles = {json.dumps(ROLES.get(name, []))}\n")
     with cluster:

@@ -89,7 +89,7 @@ class Agency:
 
 def books_agree() -> None:
     port = free_ports(1)[0]
-    with (Launched(OPTIONS.build.resolve(), "examples/booking/booking", (3, 3), listen_flag="--listen",
+    with (Launched(OPTIONS.build.resolve(), "examples/booking/booking", (3, 3),
                    arguments=["--provider", f"http://127.0.0.1:{port}"],
                    settings='allow_faults = true\nprofile = "loopback"') as cluster,
           contextlib.closing(Process("provider", cluster.folder)) as provider):

@@ -192,7 +192,7 @@ def bad_builds() -> None:
         cluster.install("one-way", "writes")
         shows(cluster.coppice("restart", code=1), "not rolled back: the previous build cannot read")
         eventually(lambda: shows(cluster.coppice("status"), "HTTP responses .* 5xx"))
-        shows(cluster.coppice("state", "migrate", "lockers", code=1), "different types|earlier release")
+        shows(cluster.coppice("state", "migrate", "lockers", code=1), "different types")
         cluster.install("one-way")  # the outage does not block its fix
         cluster.coppice("restart", "node-0", "--watch", "1s")
         cluster.restart()

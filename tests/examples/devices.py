@@ -21,7 +21,7 @@ def devices_in_hall(node: Launched) -> set[str]:
 
 
 def owned_children_are_operated_like_others(build: Path) -> None:
-    with Launched(build, "examples/devices/devices", (1, 1), listen_flag="--listen") as node:
+    with Launched(build, "examples/devices/devices", (1, 1)) as node:
         eventually(lambda: require(report(node, "hall/door") == 200, "the report was refused"))
         require(report(node, "hall/window") == 200, "the report was refused")
         require(report(node, "hall/" + "x" * 65) == 400, "a long id is the client's mistake")

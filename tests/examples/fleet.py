@@ -78,7 +78,7 @@ def check_description(cluster: Launched) -> None:
 def commands_arrive_once() -> None:
     first = "tests/examples/fleet_1/fleet_1" if OPTIONS.upgrade else "examples/fleet/fleet"
     finished = threading.Event()
-    with Launched(OPTIONS.build.resolve(), first, (3, 3), listen_flag="--listen",
+    with Launched(OPTIONS.build.resolve(), first, (3, 3),
                   settings='allow_faults = true\nprofile = "loopback"') as cluster:
         devices = [Device(number, cluster.door) for number in range(6)]
         with load([partial(device.connect, finished) for device in devices], 0.05):

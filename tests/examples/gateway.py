@@ -61,7 +61,7 @@ class Site:
 @contextlib.contextmanager
 def running(*arguments: str) -> Iterator[Site]:
     port = consecutive_ports(3)
-    with Launched(BUILD, "examples/gateway/gateway", (3, 3), listen_flag="--listen",
+    with Launched(BUILD, "examples/gateway/gateway", (3, 3),
                   settings="allow_faults = true",
                   arguments=["--devices", f"127.0.0.1:{{{port}+n}}", *arguments]) as cluster:
         site = Site(cluster, port)

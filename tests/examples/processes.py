@@ -81,7 +81,7 @@ def killed_node() -> None:
 def example_with_replaced_files() -> None:
     with tempfile.TemporaryDirectory() as folder:
         program = shutil.copy(BUILD / "examples/decoder/decoder", folder)
-        with Launched(BUILD, program, (1, 1), listen_flag="--listen") as cluster:
+        with Launched(BUILD, program, (1, 1)) as cluster:
             os.remove(program)
             shutil.copy("/bin/false", program)
             (cluster.folder / "cluster.toml").write_text("no longer valid")

@@ -131,14 +131,14 @@ def lost_node(cluster: Launched) -> None:
 
 
 def two_nodes() -> None:
-    with Launched(BUILD, PROGRAM, (2, 2), listen_flag="--listen") as cluster:
+    with Launched(BUILD, PROGRAM, (2, 2)) as cluster:
         commands(cluster)
         across_nodes(cluster)
         lost_node(cluster)
 
 
 def under_load() -> None:
-    with Launched(BUILD, PROGRAM, (2, 2), listen_flag="--listen", settings=LIMIT.settings,
+    with Launched(BUILD, PROGRAM, (2, 2), settings=LIMIT.settings,
                   arguments=["--idle-timeout", "5s"]) as cluster:
         silent = Subscriber(cluster, 0, "rare")
         idle = connect(cluster, "subscribe a\r\nunsubscribe a\r\n")

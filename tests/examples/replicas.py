@@ -190,10 +190,8 @@ def from_a_file() -> None:
         cluster.coppice("store", "backup", "all.db")
         cluster.up.stop()
         require([cluster.format_of(name) for name in ("all.db", "test.db")] == [1, 2], "wrong formats")
-        for command, level in (("downgrade", 1), ("upgrade", 2)):
-            cluster.coppice("store", command)
-            cluster.coppice("store", "restore", "all.db")
-            require(cluster.format_of("test.db") == level, f"a restore has undone the {command}")
+        cluster.coppice("store", "restore", "all.db")
+        require(cluster.format_of("test.db") == 2, "the restored file has the format of a backup")
 
         cluster.replicate()
         shows(cluster.coppice("up", code=2), "test.db has not been migrated")

@@ -27,7 +27,7 @@ OPTIONS = parser.parse_args()
 
 class Stock(Launched):
     def __init__(self) -> None:
-        super().__init__(OPTIONS.build.resolve(), "examples/stock/stock", (2, 2), listen_flag="--listen")
+        super().__init__(OPTIONS.build.resolve(), "examples/stock/stock", (2, 2))
         self.moves = [0, 0]
 
     def move(self, depot: int) -> None:
@@ -72,8 +72,7 @@ class Stock(Launched):
 
 
 @contextlib.contextmanager
-def running(store_settings: str = "") -> Iterator[Stock]:
-    """`store_settings` applies to servers only."""
+def running() -> Iterator[Stock]:
     cluster = Stock()
     with contextlib.ExitStack() as stack:
         if OPTIONS.store != "file":
@@ -81,7 +80,7 @@ def running(store_settings: str = "") -> Iterator[Stock]:
             servers = Servers(OPTIONS.build.resolve(), OPTIONS.store, folder / "servers")
             stack.callback(servers.close)
             with open(cluster.folder / "cluster.toml", "a") as file:
-                file.write(f'[store]\nurl = "{servers.read_line()}"\n{store_settings}\n')
+                file.write(f'[store]\nurl = "{servers.read_line()}"\n')
         yield stack.enter_context(cluster)
 
 
@@ -130,8 +129,7 @@ def full_stops() -> None:
         require(scans or "scanning" not in check, check)
         return scans
 
-    # A new store file or PostgreSQL database gives a proof, and other etcd servers do not.
-    with running("early_releases_retired = true" if OPTIONS.store == "etcd" else "") as cluster:
+    with running() as cluster:
         with ThreadPoolExecutor(8) as pool:
             list(pool.map(create, range(depots)))
         eventually(cluster.check_catalog_is_complete)

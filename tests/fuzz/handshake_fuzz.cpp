@@ -32,7 +32,6 @@ identity me() {
   who.cluster = "c";
   who.node = "b";
   who.incarnation = {1, 1};
-  who.features = {"f"};
   return who;
 }
 
@@ -64,7 +63,7 @@ std::vector<std::byte> nearly(frame_kind kind, choices& c) {
   const received has{c.next() % 2u, 0};
   switch (kind) {
     case frame_kind::hello: {
-      hello h{.newest = 1, .oldest = 1, .cluster = "c", .from = "a", .to = "b"};
+      hello h{.newest = 2, .oldest = 2, .cluster = "c", .from = "a", .to = "b"};
       h.incarnation = of_peer;
       h.to_incarnation = {1, c.next() % 2};
       h.session = number;
@@ -72,7 +71,7 @@ std::vector<std::byte> nearly(frame_kind kind, choices& c) {
       return write(h);
     }
     case frame_kind::welcome: {
-      welcome w{.protocol = 1, .cluster = "c", .from = "a", .to = "b"};
+      welcome w{.protocol = 2, .cluster = "c", .from = "a", .to = "b"};
       w.incarnation = of_peer;
       w.session = number;
       w.has = has;

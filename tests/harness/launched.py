@@ -17,8 +17,7 @@ class Launched(Fixture):
     """Its `with` block begins when the nodes are healthy, and ends with a graceful stop."""
 
     def __init__(self, build: Path, program: str, nodes: tuple[int, int], *,
-                 arguments: Sequence[str] = (), settings: str = "", tls: bool = False,
-                 listen_flag: str = "--listen") -> None:
+                 arguments: Sequence[str] = (), settings: str = "", tls: bool = False) -> None:
         """`nodes` is the range's min and max. `settings` continues the table [cluster]."""
         super().__init__()
         self.command = build / "runtime/coppice"
@@ -40,7 +39,7 @@ address = "127.0.0.1:{{{peers}+n}}"
 http = "127.0.0.1:{{{self.admin}+n}}"
 http_tls = {json.dumps(tls)}
 program = "{build / program}"
-arguments = {json.dumps([listen_flag, f"127.0.0.1:{{{self.door}+n}}", *arguments])}
+arguments = {json.dumps(["--listen", f"127.0.0.1:{{{self.door}+n}}", *arguments])}
 """)
         if tls:
             self.coppice("cert", "init", "tls", "--cluster", "test")

@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include "unsupported_view.hpp"
+
 #include <chrono>
 #include <optional>
 #include <string>
@@ -13,7 +15,7 @@ using namespace std::chrono_literals;
 
 namespace {
 
-struct node_with_modes : http::node_view {
+struct node_with_modes : public testing::unsupported_view {
   http::health_report health() override { return {}; }
   http::node_status status() override { return {"alpha"}; }
   std::vector<http::member> members() override { return {}; }
@@ -24,7 +26,7 @@ struct node_with_modes : http::node_view {
   void kill_node() override {}
   result<void> stop() override { return {}; }
 
-  std::optional<http::mode_report> modes() override { return report; }
+  http::mode_report modes() override { return report; }
   result<http::override_outcome> set_mode(const http::override_row& wanted) override {
     ++calls;
     if (wanted.stamp == 1) return error{errc::already_present, "there is a later one"};
@@ -44,7 +46,7 @@ struct node_with_modes : http::node_view {
   }
   std::string post(const std::string& body) { return ask("POST", "/api/mode", body); }
 
-  std::optional<http::mode_report> report;
+  http::mode_report report;
   std::string not_saved;
   int calls = 0;
   std::vector<std::string> audited;
@@ -56,8 +58,6 @@ struct node_with_modes : http::node_view {
 }  // namespace
 
 TEST_CASE_FIXTURE(node_with_modes, "/api/members ends with the modes, overrides and overloads") {
-  CHECK(ask("GET", "/api/members").ends_with(R"("missing":[]})"));
-  report.emplace();
   CHECK(ask("GET", "/api/members").ends_with(R"("missing":[],"modes":[]})"));
   report = {{{"007", true, "auto", "/\xff is parked", 3s}}, {{"old", "off", 9}}, {"/shop/tips"}};
   CHECK(ask("GET", "/api/members")

@@ -188,7 +188,7 @@ TEST_CASE("errors have their statuses, and strangers learn nothing of what is in
   CHECK(told);
   auto hanging = std::async(std::launch::async, [&] { return s.page("/hang"); });
   REQUIRE(tools::eventually_equals(
-      [&] { return s.talk.ask(s.front, http::get_listener_state{}, 5s).value().in_hand; }, 1));
+      [&] { return s.talk.ask(s.front, http::get_listener_state{}, 5s).value().in_flight; }, 1));
   time.advance(1h);
   CHECK(hanging.get().starts_with("504 "));
   const std::string crashed = s.page("/crash");
@@ -296,7 +296,7 @@ TEST_CASE("with public_only nobody is connected with at an address that is not p
 TEST_CASE("a door that is restarted listens again, and who waited is told") {
   service s;
   auto waits = std::async(std::launch::async, [&] { return s.page("/hang"); });
-  while (s.talk.ask(s.front, http::get_listener_state{}, 5s)->in_hand == 0)
+  while (s.talk.ask(s.front, http::get_listener_state{}, 5s)->in_flight == 0)
     std::this_thread::sleep_for(1ms);
   s.talk.exit(s.front, exit_reason::killed());
   CHECK(waits.get().starts_with("disconnected: "));

@@ -115,7 +115,7 @@ struct cors_site {
   void occupy() {
     occupant.connect(state().address);
     occupant.send("GET /hang HTTP/1.1\r\nHost: api.example\r\n\r\n");
-    REQUIRE(tools::eventually_equals([this] { return state().in_hand; }, 1));
+    REQUIRE(tools::eventually_equals([this] { return state().in_flight; }, 1));
   }
 
   http::manual_server_clock time;

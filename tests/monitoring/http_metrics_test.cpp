@@ -122,7 +122,7 @@ TEST_CASE("the server's own responses are counted once, with the status that the
   CHECK(site.exchange("POST /200 HTTP/1.1\r\nHost: test\r\nContent-Length: 11\r\n\r\n") == "413");
   CHECK(site.exchange("GET /200 HTTP/1.1\r\n") == "408");
   CHECK(site.exchange(get("/hang")) == "504");  // both the server and the listener's ask time out
-  REQUIRE(tools::eventually_equals([&site] { return site.state().in_hand; }, 0));
+  REQUIRE(tools::eventually_equals([&site] { return site.state().in_flight; }, 0));
   CHECK(site.exchange(get("/200")) == "200");
   CHECK(site.responses() ==
         code_counts{{"200", 1}, {"400", 1}, {"408", 1}, {"413", 1}, {"504", 1}});
@@ -134,7 +134,7 @@ TEST_CASE("a refused connection counts as 503, and a client that gives up as aba
   measured_door site{{.connections = 1}};
   tools::peer impatient{site.address};
   impatient.send(get("/hang"));
-  REQUIRE(tools::eventually_equals([&site] { return site.state().in_hand; }, 1));
+  REQUIRE(tools::eventually_equals([&site] { return site.state().in_flight; }, 1));
   CHECK(site.exchange("") == "503");
   impatient.close();
   CHECK(

@@ -165,21 +165,6 @@ TEST_CASE("an accepted change of a key can be undone, until the group is migrate
   CHECK_FALSE(s.refusal({changed}).empty());
 }
 
-TEST_CASE("after an earlier release, keys are compared as far as they are known") {
-  meters s;
-  const detail::build_description release_0_3 = infer_build(s.stored());
-  const detail::build_description release_0_4{.types = s.running.types};
-  CHECK(s.refusal({release_0_3}).find("another number of fields") != std::string::npos);
-  CHECK(detail::known_keys({.types = s.next.types}, "meters") ==
-        detail::key_definitions{s.next.keys.at("meters").back()});
-
-  s.next = s.running;
-  CHECK(s.refusal({release_0_3, release_0_4}).empty());
-  CHECK(detail::check_deployment({s.stored(), {release_0_4}, {s.next}}).unchecked.size() == 1);
-  s.next.keys.at("meters").back().key_fields = {"tenant"};
-  CHECK(s.refusal({release_0_4}).find("'meters.move_out' changes") != std::string::npos);
-}
-
 TEST_CASE("recorded keys keep their format, and earlier releases do not take them for a schema") {
   meters s;
   if (golden_rows::is_regenerating()) {

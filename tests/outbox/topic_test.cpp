@@ -94,7 +94,7 @@ TEST_CASE("a failing subscriber delays no other until it is full, and nothing is
 
 TEST_CASE("a subscription that a build does not declare keeps its messages, up to its limit") {
   news_site s;
-  s.mail.most = 40;
+  s.mail.capacity = 40;
   s.start();
   s.run.advance(1s);
   s.has_mail = false;

@@ -25,7 +25,7 @@ constexpr retry_options hourly{1h, 1h, 3};
 
 /// Texts that begin with "bad" fail until `is_fixed`. The queue "jobs" also leads to the accounts.
 struct failing_site : site {
-  explicit failing_site(backoff retry = hourly) {
+  explicit failing_site(retry_options retry = hourly) {
     spec.inbox.retry = retry;
     more = [this, retry](children& top) {
       jobs = top.queue<note>({.id = "jobs", .retry = retry, .report_after = 5s}, accounts);
@@ -194,12 +194,9 @@ TEST_CASE("pages list each message once, with one read for each partition and se
         s.only({"jobs"}).number);
 }
 
-TEST_CASE("partitions that are silent or of an earlier release are named") {
-  CHECK(missing_partitions(message_query{"q"}, {.lanes = 32, .current_lanes = 32}).empty());
-  CHECK(missing_partitions(message_query{"q"}, {.lanes = 30, .current_lanes = 30})
-            .starts_with("2 of"));
-  CHECK(missing_partitions(message_query{"q"}, {.lanes = 32, .current_lanes = 20})
-            .starts_with("nodes of an earlier release serve 12"));
+TEST_CASE("partitions that are silent are named") {
+  CHECK(missing_partitions(message_query{"q"}, {.lanes = 32}).empty());
+  CHECK(missing_partitions(message_query{"q"}, {.lanes = 30}).starts_with("2 of"));
 }
 
 TEST_CASE("an operator's retry uses no attempt, keeps the due time, and delivers in order") {

@@ -25,7 +25,7 @@ queue_cause cause_at(std::int64_t now, errc code, bool executed, std::string why
 
 TEST_CASE("only a failure of the message itself uses an attempt") {
   const auto decide = [](std::uint32_t tries, const failed_delivery& failure) {
-    return decide_retry(three_attempts(), {.max_attempts = tries}, failure).what;
+    return decide_retry(three_attempts(), {.tries = tries}, failure).what;
   };
   CHECK(decide(1, {.code = errc::failed, .executed = true}) == kind::retry);
   CHECK(decide(2, {.code = errc::failed, .executed = true}) == kind::dead_letter);

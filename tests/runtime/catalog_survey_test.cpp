@@ -41,8 +41,7 @@ struct surveyed_store {
   }
   store::record answer(std::size_t shard, const store::look& question) const {
     store::record found;
-    if (question.key == store::epoch_key)
-      found.value = store::epoch{epochs.at(shard), true}.value();
+    if (question.key == store::epoch_key) found.value = identities.at(shard);
     for (const auto& [key, value] : rows.at(shard))
       if (key >= question.from && key < question.to && found.rows.size() < question.most)
         found.rows.push_back({key, value});
@@ -87,14 +86,14 @@ struct surveyed_store {
   }
   bool has_stamp(std::size_t shard) const { return rows.at(shard).contains("k/%epoch/catalog"); }
   bool needs_scan_after_full_stop() const {
-    detail::catalog_survey next{"beta", shards, false};
+    detail::catalog_survey next{"beta", shards};
     for (std::size_t i = 0; i < shards; ++i) next.check_stamp(i, stamps_of(i));
     return next.begin_if_needed(0);
   }
 
   std::array<std::map<std::string, std::string>, shards> rows;
-  std::array<std::string, shards> epochs{"first", "second"};
-  detail::catalog_survey survey{"beta", shards, false};
+  std::array<std::string, shards> identities{"first", "second"};
+  detail::catalog_survey survey{"beta", shards};
   detail::tick now = 0;
 };
 
@@ -133,7 +132,6 @@ TEST_CASE("the catalog is not complete while a shard is silent") {
     s.read();
     for (int i = 0; i < 100; ++i) s.survey.on_read(fail("no reply"), s.now, s.now);
     CHECK(s.survey.shard() == 1);
-    CHECK_FALSE(s.survey.is_sample_final());
     s.finish();
     CHECK(s.registered() == ids{"orders", "refunds"});
     CHECK_FALSE(s.needs_scan_after_full_stop());
@@ -141,7 +139,7 @@ TEST_CASE("the catalog is not complete while a shard is silent") {
   SUBCASE("the stamp of the home does not cover the shard") {
     REQUIRE(s.survey.begin_if_needed(0));
     s.finish();
-    detail::catalog_survey next{"beta", 2, false};
+    detail::catalog_survey next{"beta", 2};
     CHECK_FALSE(next.check_stamp(0, s.stamps_of(0)));
     CHECK_FALSE(next.has_checked_stamp(1));
     CHECK_FALSE(next.is_complete());
@@ -152,24 +150,24 @@ TEST_CASE("the catalog is not complete while a shard is silent") {
 
 TEST_CASE("a node leaves the scan to a scanning peer with a lower name") {
   surveyed_store s;
-  s.survey.follow({peer("gamma", phase::scanning)}, false);
+  s.survey.follow({peer("gamma", phase::scanning)});
   REQUIRE(s.survey.begin_if_needed(0));
   s.read_until_messages_of(1);
-  s.survey.follow({peer("alpha", phase::scanning)}, false);
+  s.survey.follow({peer("alpha", phase::scanning)});
   CHECK_FALSE(s.survey.continue_if_needed(false));
   CHECK_FALSE(s.survey.begin_if_needed(0));
   CHECK(s.survey.phase() == phase::unknown);
 
   SUBCASE("and learns from it that the catalog is complete") {
-    CHECK(s.survey.follow({peer("alpha", phase::complete)}, false));
-    CHECK_FALSE(s.survey.follow({peer("alpha", phase::complete)}, false));
-    s.survey.follow({}, false);
+    CHECK(s.survey.follow({peer("alpha", phase::complete)}));
+    CHECK_FALSE(s.survey.follow({peer("alpha", phase::complete)}));
+    s.survey.follow({});
     CHECK(s.survey.phase() == phase::complete);
     CHECK_FALSE(s.survey.begin_if_needed(0));
   }
   SUBCASE("and begins again from the start if that peer is lost") {
     s.add_message(0, "gifts");
-    s.survey.follow({}, false);
+    s.survey.follow({});
     REQUIRE(s.survey.begin_if_needed(0));
     s.finish();
     CHECK(s.registered() == ids{"gifts", "orders", "refunds"});
@@ -177,39 +175,11 @@ TEST_CASE("a node leaves the scan to a scanning peer with a lower name") {
   }
 }
 
-TEST_CASE("a scan during which an earlier release appears stores no stamp, and is repeated") {
-  surveyed_store s;
-  REQUIRE(s.survey.begin_if_needed(0));
-  s.read_until_messages_of(1);
-  s.add_message(0, "gifts");  // behind the scan
-  SUBCASE("it stays until the scan has ended") {
-    s.survey.follow({peer("alpha", phase::complete), peer("gamma", phase::earlier_release)}, false);
-    s.finish();
-    CHECK_FALSE(s.survey.begin_if_needed(0));
-    s.survey.follow({}, false);
-  }
-  SUBCASE("it has come and gone between two polls") {
-    s.survey.follow({}, true);
-    s.survey.follow({}, false);
-    s.finish();
-  }
-  CHECK(s.registered() == ids{"orders", "refunds"});
-  CHECK_FALSE(s.has_stamp(0));
-  CHECK_FALSE(s.has_stamp(1));
-  CHECK_FALSE(s.survey.is_complete());
-  CHECK(s.survey.is_sample_final());
-
-  REQUIRE(s.survey.begin_if_needed(0));
-  s.finish();
-  CHECK(s.registered() == ids{"gifts", "orders", "refunds"});
-  CHECK(s.survey.is_complete());
-}
-
 TEST_CASE("a scan stores the stamp from before its first page") {
   surveyed_store s;
   REQUIRE(s.survey.begin_if_needed(0));
   s.read_until_messages_of(1);
-  s.epochs[1] = "after an unmarked write";
+  s.identities[1] = "after a restore";
   s.finish();
   CHECK(s.has_stamp(1));
   CHECK(s.needs_scan_after_full_stop());

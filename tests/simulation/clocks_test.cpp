@@ -75,7 +75,7 @@ struct get_token {
 };
 class fenced_job : public singleton_actor<get_token> {
  public:
-  token on(const get_token&) { return {term()}; }
+  token on(const get_token&) { return {fencing_token(*this)}; }
 };
 
 template <class Ref>

@@ -40,18 +40,20 @@ struct scenario : environment {
 
   bool uses_inbox() const { return via == route::deliver || via == route::reminder; }
   std::size_t permits() const {
-    return uses_inbox() ? receivers.inbox.max_in_flight : queue.in_hand;
+    return uses_inbox() ? receivers.inbox.max_in_flight : queue.max_in_flight;
   }
   bool has_any(trouble kind) const { return std::ranges::find(troubled, kind) != troubled.end(); }
 
   /// How long a troubled receiver can keep a permit. A delivery waits while its actor restarts.
   milliseconds longest_attempt() const {
-    const milliseconds each = uses_inbox() ? receivers.inbox.attempt_timeout : queue.each;
+    const milliseconds each =
+        uses_inbox() ? receivers.inbox.attempt_timeout : queue.attempt_timeout;
     if (has_any(trouble::hanging)) return each;
     milliseconds longest = has_any(trouble::slow) ? work : 50ms;
     const retry_options restarts = detail::copy_spec(receivers, 1).backoff;
-    if (has_any(trouble::throwing)) longest = std::max(longest, restarts.most);
-    if (has_any(trouble::parked)) longest = std::max(longest, restarts.most * restarts.tries);
+    if (has_any(trouble::throwing)) longest = std::max(longest, restarts.max_delay);
+    if (has_any(trouble::parked))
+      longest = std::max(longest, restarts.max_delay * restarts.max_attempts);
     return std::min(longest, each);
   }
 
@@ -88,11 +90,11 @@ void choose_receivers(scenario& s, random_source& random) {
 /// Removes the documented ways in which one receiver can exhaust what all of them need.
 void leave_room(scenario& s) {
   const std::size_t messages = s.troubled.size() * s.depth;
-  s.queue.most = std::max<std::uint64_t>(s.queue.most, 4 * messages);
+  s.queue.capacity = std::max<std::uint64_t>(s.queue.capacity, 4 * messages);
   s.receivers.inbox.capacity = std::max<std::uint64_t>(s.receivers.inbox.capacity, 4 * messages);
   const auto actors = static_cast<std::uint32_t>(s.troubled.size() + healthy_receivers + 1);
-  s.receivers.most = std::max(s.receivers.most, actors);
-  s.queue.life = std::max<milliseconds>(s.queue.life, 1h);
+  s.receivers.capacity = std::max(s.receivers.capacity, actors);
+  s.queue.time_to_live = std::max<milliseconds>(s.queue.time_to_live, 1h);
   // A healthy receiver would shed its own work while it loads its state.
   if (s.receivers.max_wait > 0ms) s.receivers.max_wait = std::max(s.receivers.max_wait, 100ms);
 }
@@ -109,11 +111,11 @@ scenario generate(std::uint64_t seed) {
   make_valid_for_keys(s.receivers);
   if (!s.uses_inbox()) vary(s.queue, random, rarity);
   if (rarity > 0 && random.one_in(2))
-    s.queue.in_hand = s.receivers.inbox.max_in_flight = random.pick({1u, 4u, 16u});
+    s.queue.max_in_flight = s.receivers.inbox.max_in_flight = random.pick({1u, 4u, 16u});
   choose_receivers(s, random);
   leave_room(s);
   if (s.has_any(trouble::hanging))  // long waits are costly, above all in a cluster
-    for (milliseconds* const each : {&s.queue.each, &s.receivers.inbox.attempt_timeout})
+    for (milliseconds* const each : {&s.queue.attempt_timeout, &s.receivers.inbox.attempt_timeout})
       *each = std::min<milliseconds>(*each, s.nodes == 1 ? 60s : 5s);
   if (s.nodes > 1) s.work = 2s;
   for (auto count = random.pick({0, 0, 1, 1, 2}); count > 0; --count) {
@@ -240,7 +242,7 @@ class experiment {
                 .send_burst = [](milliseconds) {}},
                verbose} {
     seen_.run = &nodes_.run;
-    nodes_.deletions.model.queues[s.queue.id] = {s.queue.most, s.queue.life};
+    nodes_.deletions.model.queues[s.queue.id] = {s.queue.capacity, s.queue.time_to_live};
   }
 
   /// Says which work was starved; empty if none was.

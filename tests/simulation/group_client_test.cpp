@@ -156,8 +156,6 @@ TEST_CASE("a client explains why it cannot call a group") {
                     doctest::Contains("without a node"));
   CHECK(is_refused_with(c.add("misspelt", "a"), "no connected node runs a group"));
   CHECK(is_refused_with(c.ask(client, nodes.group<keyless>("/app/keyed"), keyless{}), "is keyed"));
-  c.announce("old", detail::group_kind::unknown);
-  CHECK(is_refused_with(c.add("old", "a"), "release 0.5"));
   c.announce("queue", detail::group_kind::other);
   CHECK(is_refused_with(c.add("queue", "a"), "to this node's tree instead"));
   c.announce("keyed", detail::group_kind::durable_keyed);

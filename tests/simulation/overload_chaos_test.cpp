@@ -42,7 +42,7 @@ struct overload_plan {
   std::vector<planned_fault> faults{};
 
   bool is_pool() const { return service.receiver == receiver_kind::pool; }
-  bool grows() const { return service.group.max_copies > 0; }
+  bool grows() const { return service.group.max_replicas > 0; }
 };
 
 class plan_generator {
@@ -74,10 +74,10 @@ class plan_generator {
     if (any(2) == 0) group.role = "back";
     if (kinds[choice] == keyed || kinds[choice] == durable) plan_.slots = plan_.keys = 1 + any(3);
     if (!plan_.is_pool()) return;
-    group.copies = static_cast<std::uint32_t>(choice == 1 ? 2 : 1 + any(2));
-    if (choice != 0) group.in_hand = static_cast<std::uint32_t>(1 + any(2));
-    if (choice == 1) group.max_copies = static_cast<std::uint32_t>(3 + any(6));
-    plan_.slots = std::size_t{group.copies} * (group.role.empty() ? 3 : 2);
+    group.replicas = static_cast<std::uint32_t>(choice == 1 ? 2 : 1 + any(2));
+    if (choice != 0) group.max_in_flight = static_cast<std::uint32_t>(1 + any(2));
+    if (choice == 1) group.max_replicas = static_cast<std::uint32_t>(3 + any(6));
+    plan_.slots = std::size_t{group.replicas} * (group.role.empty() ? 3 : 2);
   }
 
   void draw_faults() {
@@ -90,7 +90,7 @@ class plan_generator {
 
   void draw_guard() {
     guard_options& guard = plan_.service.guard.emplace(guard_options{.id = "guard"});
-    if (any(3) > 0) guard.in_hand = static_cast<std::uint32_t>(1 + any(4));
+    if (any(3) > 0) guard.max_in_flight = static_cast<std::uint32_t>(1 + any(4));
     if (any(4) == 0) guard.per_second = 20;
     if (any(3) == 0) guard.max_wait = milliseconds{50 + any(400)};
   }
@@ -119,10 +119,10 @@ std::string describe(const overload_plan& plan) {
   const service_spec& s = plan.service;
   std::ostringstream text;
   text << receivers[static_cast<std::size_t>(s.receiver)] << " role='" << s.group.role
-       << "' copies=" << s.group.copies << " in_hand=" << s.group.in_hand
-       << " max_copies=" << s.group.max_copies << " max_wait=" << s.group.max_wait.count();
+       << "' copies=" << s.group.replicas << " in_hand=" << s.group.max_in_flight
+       << " max_copies=" << s.group.max_replicas << " max_wait=" << s.group.max_wait.count();
   if (s.guard)
-    text << "; guard in_hand=" << s.guard->in_hand << " per_second=" << s.guard->per_second
+    text << "; guard in_hand=" << s.guard->max_in_flight << " per_second=" << s.guard->per_second
          << " max_wait=" << s.guard->max_wait.count();
   if (s.queue)
     text << "; queue tries=" << s.queue->retry.max_attempts
@@ -286,7 +286,7 @@ class overload_run {
       expect(state.in_hand + state.elsewhere + state.waiting == 0, "requests remain" + where);
       if (!plan_.is_pool() || (node == 0 && !group.role.empty())) continue;
       const std::size_t children = cluster_.count_children(node).value();
-      expect(state.copies == group.copies && children == group.copies,
+      expect(state.copies == group.replicas && children == group.replicas,
              "the pool has " + std::to_string(state.copies) + " replicas and " +
                  std::to_string(children) + " children" + where);
     }

@@ -96,7 +96,7 @@ TEST_CASE("an overloaded group answers admin requests") {
   SUBCASE("durable") {}
   SUBCASE("a pool") {
     service.receiver = receiver_kind::pool;
-    service.group.in_hand = 1;
+    service.group.max_in_flight = 1;
   }
   overload_cluster c{1, service};
   offer(c, "hot", 10ms, 4s);
@@ -113,8 +113,8 @@ TEST_CASE("an overloaded group answers admin requests") {
 
 TEST_CASE("a pool grows when all of its callers are on a node without replicas") {
   service_spec service = remote(receiver_kind::pool, 100ms);
-  service.group.in_hand = 1;
-  service.group.max_copies = 16;
+  service.group.max_in_flight = 1;
+  service.group.max_replicas = 16;
   overload_cluster c{1, service};
   offer(c, "any", 10ms, 5s);  // keeps ten replicas busy
   c.run.advance(6s);
@@ -150,7 +150,7 @@ TEST_CASE("pools that are overloaded on all nodes do not pass their requests to 
 
 TEST_CASE("a node without replicas reports those that its waiting requests lack") {
   service_spec service = remote(receiver_kind::pool, 100ms);
-  service.group.in_hand = 1;
+  service.group.max_in_flight = 1;
   overload_cluster c{1, service};
   offer(c, "any", 10ms, 5s);  // would keep ten replicas busy
   c.run.advance(4s);

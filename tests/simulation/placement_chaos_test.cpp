@@ -309,11 +309,12 @@ TEST_CASE("parents, subtrees, forwarders and postponing actors lose nothing with
   }
 }
 
-TEST_CASE("nodes that only hash their momentary view move state without a reason") {
-  CHECK(some_seed_fails_without(&detail::fault_switches::place_by_kind, [](std::uint64_t seed) {
-    play one{seed};
-    one.without_failures();
-    return std::ranges::any_of(
-        one.faults, [](const std::string& each) { return each.ends_with("without a reason"); });
-  }));
+TEST_CASE("nodes that give up their keys while they are unready move state without a reason") {
+  CHECK(
+      some_seed_fails_without(&detail::fault_switches::keep_unready_hosts, [](std::uint64_t seed) {
+        play one{seed};
+        one.without_failures();
+        return std::ranges::any_of(
+            one.faults, [](const std::string& each) { return each.ends_with("without a reason"); });
+      }));
 }

@@ -333,20 +333,6 @@ TEST_CASE("without ranks, a singleton stays on a node that once failed to start 
   CHECK(c.ask(0, plain_singleton, {"x"}).value().instance == first.instance);
 }
 
-TEST_CASE("by the rules of release 0.7, a better node takes its groups without probation") {
-  const planted_fault as_beside_0_7{&detail::fault_switches::place_by_kind};
-  cluster_of_groups c{three_tiers()};
-  c.start();
-  for (int i = 0; i < 2; ++i) {
-    c.run.end(1, testing::crash::killed);
-    c.run.advance(100ms);
-    CHECK(hosts(c) == nodes{2});
-    c.run.start(1);
-    c.run.advance(700ms);
-    for (std::size_t from = 0; from < 4; ++from) CHECK(hosts(c, from) == nodes{1});
-  }
-}
-
 TEST_CASE("reminders and the clients of `cluster::group` follow a group to a better node") {
   std::multiset<std::size_t> woken_on;
   options settings{.optional = {1}};

@@ -37,7 +37,7 @@ class lonely : public singleton_actor<job, tick> {
   void on(const tick&) { note(); }
 
  private:
-  void note() { all_->push_back({world->now(), term(), node_}); }
+  void note() { all_->push_back({world->now(), fencing_token(*this), node_}); }
   std::vector<turn_begins>* all_;
   std::string node_;
 };

@@ -58,12 +58,13 @@ class worker : public coppice::singleton_actor<tick> {
 
  private:
   void tell(const char* what) {
-    const std::string text = node_ + ' ' + std::to_string(term()) + ' ' + what + '\n';
+    const std::string text = node_ + ' ' + std::to_string(fencing_token(*this)) + ' ' + what + '\n';
     const std::string kept = to_ + ".kept";
     const int guard = ::open(kept.c_str(), O_RDONLY | O_CREAT | O_CLOEXEC, 0600);
     ::flock(guard, LOCK_EX);
     const auto all = lines_in(kept);
-    if (all.empty() || all.back().term <= term()) std::ofstream{kept, std::ios::app} << text;
+    if (all.empty() || all.back().term <= fencing_token(*this))
+      std::ofstream{kept, std::ios::app} << text;
     ::close(guard);
     std::ofstream{to_, std::ios::app} << text;
   }

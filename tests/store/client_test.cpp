@@ -10,17 +10,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <array>
 #include <chrono>
-#include <fstream>
 #include <future>
-#include <map>
 #include <string>
 #include <thread>
 
 #include <boost/asio/executor_work_guard.hpp>
 
-#include "folders.hpp"
 #include "scratch.hpp"
 
 using namespace std::chrono_literals;
@@ -31,12 +27,6 @@ namespace {
 
 constexpr auto patience = 60s;
 
-/// The greeting of a store process that accepts one batch at a time.
-struct earlier_welcome {
-  std::uint64_t protocol = 2, number = 0;
-  std::string store_id{};
-};
-
 /// A client, and the store's end of its connection.
 struct scripted_store {
   ~scripted_store() {
@@ -46,8 +36,7 @@ struct scripted_store {
     ::close(listening);
   }
 
-  template <class Welcome>
-  void accept(const Welcome& greeting) {
+  void accept(const welcome& greeting) {
     line.close();
     pollfd incoming{listening, POLLIN, 0};
     REQUIRE(::poll(&incoming, 1, patience / 1ms) == 1);
@@ -102,33 +91,10 @@ struct scripted_store {
     const auto keep_running = boost::asio::make_work_guard(io);
     io.run();
   }};
+  std::shared_ptr<health> state = std::make_shared<health>();
   coppice::system home;
-  address client =
-      home.spawn<store_client>({.id = "client"}, socket, std::make_shared<health>(), watch);
+  address client = home.spawn<store_client>({.id = "client"}, socket, state, watch);
 };
-
-/// The frames in tests/store/golden/welcome.txt, by name.
-std::map<std::string, std::string> golden_frames() {
-  std::ifstream file{source_path("tests/store/golden/welcome.txt")};
-  std::map<std::string, std::string> frames;
-  for (std::string name, hex; file >> name >> hex;)
-    for (std::size_t i = 0; i < hex.size(); i += 2)
-      frames[name] += static_cast<char>(std::stoi(hex.substr(i, 2), nullptr, 16));
-  return frames;
-}
-
-template <class T>
-T decoded(const std::string& frame) {
-  std::array<int, 2> ends{};
-  REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM, 0, ends.data()) == 0);
-  const framed_connection sender{ends[0]};
-  framed_connection receiver{ends[1]};
-  REQUIRE(::write(sender.socket(), frame.data(), frame.size()) == std::ssize(frame));
-  receiver.receive();
-  T message;
-  REQUIRE(receiver.get(message));
-  return message;
-}
 
 }  // namespace
 
@@ -143,28 +109,6 @@ TEST_CASE("a client sends its next batch while the previous one is in flight") {
   s.answer(one, 11);
   s.answer(two, 12);
 
-  CHECK(first.get() == 11);
-  CHECK(second.get() == 12);
-}
-
-TEST_CASE("after a restart, an earlier store process gets the batches in order, one at a time") {
-  scripted_store s;
-  s.accept(welcome{protocol, 1, "id", 8});
-  auto first = s.write("a");
-  s.next_batch();
-  auto second = s.write("b");
-  s.next_batch();
-
-  s.accept(earlier_welcome{.number = 2, .store_id = "id"});
-
-  const batch one = s.next_batch();
-  CHECK(one.changes.at(0).key == "a");
-  batch premature;
-  CHECK_FALSE(s.receive(premature, 50ms));
-  s.answer(one, 11);
-  const batch two = s.next_batch();
-  CHECK(two.changes.at(0).key == "b");
-  s.answer(two, 12);
   CHECK(first.get() == 11);
   CHECK(second.get() == 12);
 }
@@ -184,12 +128,16 @@ TEST_CASE("a client reconnects although requests keep arriving") {
   }
 }
 
-TEST_CASE("the store's greeting is understood in both directions") {
-  const auto frames = golden_frames();
-  CHECK(decoded<welcome>(frames.at("release_6398330")).batches_in_flight == 1);
-  const auto current = decoded<welcome>(frames.at("with_batches_in_flight"));
-  CHECK(current.number == 5);
-  CHECK(current.store_id == "id");
-  CHECK(current.batches_in_flight == 8);
-  CHECK(decoded<earlier_welcome>(frames.at("with_batches_in_flight")).store_id == "id");
+TEST_CASE("a client refuses a store process of release 0.8, and says what to restart") {
+  scripted_store s;
+  s.accept(welcome{2, 1, "id", 8});
+  batch sent;
+  CHECK_FALSE(s.receive(sent, patience));
+  CHECK_FALSE(s.line.is_open());
+  CHECK(s.state->current().reason.find(other_protocol_text(s.socket)) != std::string::npos);
+
+  s.accept(welcome{protocol, 1, "id", 8});
+  auto written = s.write("a");
+  s.answer(s.next_batch(), 11);
+  CHECK(written.get() == 11);
 }

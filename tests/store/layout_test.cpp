@@ -166,28 +166,6 @@ TEST_CASE_FIXTURE(test_file, "small records share no pages with large ones, in a
   CHECK(fs::file_size(path() + "-wal") < 6UL * 4'096);
 }
 
-TEST_CASE_FIXTURE(test_file, "the statements of release 6398330 work on the current layout") {
-  copy_golden(6);
-  REQUIRE(is_current());
-  CHECK(select("PRAGMA user_version") == "1");
-  // Without small rows, SQLite gives new rows negative rowids too.
-  execute(
-      "DELETE FROM records WHERE key = CAST('small' AS BLOB) AND version > 0;"
-      " INSERT OR IGNORE INTO records VALUES (CAST('a' AS BLOB), 5, x'61');"
-      " INSERT OR IGNORE INTO records VALUES (CAST('a' AS BLOB), 6, x'62');"
-      " INSERT OR REPLACE INTO records VALUES (CAST('b' AS BLOB), 7, x'61');"
-      " INSERT OR REPLACE INTO records VALUES (CAST('b' AS BLOB), 8, x'62');"
-      " UPDATE records SET version = 9, value = x'63' WHERE key = x'61' AND version = 5");
-  const auto file = open();
-  REQUIRE(set_all(*file, "c", 3, 1'000));
-  REQUIRE(set_all(*file, "d", 3, 1));
-  CHECK(file->read({"a"})->value == "c");
-  CHECK(file->read({"b"})->version == 8);
-  CHECK(file->read({"large"})->value == std::string(5'000, 'x'));
-  CHECK(file->read({"a", 100, "a", "z"})->rows.size() == 9);
-  CHECK(log == "");
-}
-
 TEST_CASE_FIXTURE(test_file, "files of earlier releases are migrated once, with all versions") {
   for (int number = 1; number <= 5; ++number) {
     CAPTURE(number);
@@ -199,6 +177,7 @@ TEST_CASE_FIXTURE(test_file, "files of earlier releases are migrated once, with 
     open();
     CHECK_MESSAGE(logged("a.db: migrated in"), log);
     CHECK(is_current());
+    CHECK(select("PRAGMA user_version") == "2");
     CHECK(content_hash() == before);
     CHECK(select("SELECT version FROM store") == counter);
     CHECK_FALSE(may_need_migration(path()));
@@ -206,6 +185,30 @@ TEST_CASE_FIXTURE(test_file, "files of earlier releases are migrated once, with 
     open();
     CHECK(log == "");
   }
+}
+
+TEST_CASE_FIXTURE(test_file, "a file of the current layout and format 1 gets format 2") {
+  copy_golden(6);
+  REQUIRE(is_current());
+  REQUIRE(select("PRAGMA user_version") == "1");
+  const std::size_t before = content_hash();
+  CHECK(open()->read({"large"})->value == std::string(5'000, 'x'));
+  CHECK(select("PRAGMA user_version") == "2");
+  CHECK(content_hash() == before);
+}
+
+TEST_CASE_FIXTURE(test_file, "a failed migration does not prevent a later one") {
+  make_old(2);
+  const std::size_t before = content_hash();
+  execute("CREATE TABLE notes (text)");
+  open();
+  REQUIRE(logged("it would lose `notes`"));
+  // Releases 0.5 to 0.8 have added this table to a file that they could not migrate.
+  execute("CREATE TABLE epoch (id BLOB NOT NULL, counter INTEGER NOT NULL); DROP TABLE notes");
+  log.clear();
+  open();
+  CHECK_MESSAGE(is_current(), log);
+  CHECK(content_hash() == before);
 }
 
 TEST_CASE_FIXTURE(test_file, "a migration that is killed at any write loses nothing") {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Format 2 of the store file, against a model.
 #include <coppice/runtime/store/sqlite/copy_private.hpp>
+#include <coppice/runtime/store/sqlite/record_log_private.hpp>
 #include <coppice/runtime/store/sqlite/snapshot_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 
@@ -142,23 +143,23 @@ TEST_CASE_FIXTURE(modelled_store, "a power loss at any write keeps whole, acknow
 }
 
 TEST_CASE_FIXTURE(modelled_store,
-                  "a change of format survives a power loss or a full disk at any write") {
-  for (const int format : {1, 2}) {
-    open();
-    for (int i = 0; i < 10; ++i) REQUIRE(write_any());
-    disk.is_full = [] { return true; };  // closing then leaves the log
-    file.reset();
-    disk.on_change = [this] { check_crash(random() % 5); };
-    int allowed = 0, left = 0;
-    disk.is_full = [&left] { return --left < 0; };
-    while (!sqlite_file::change_format(path, format)) {
-      left = ++allowed;
-      REQUIRE(allowed < 200);
-    }
-    disk.is_full = [] { return false; };
-    CHECK(allowed > 2);
-    CHECK(select_after_crash("PRAGMA user_version") == format);
+                  "the migration to format 2 survives a power loss or a full disk at any write") {
+  open();
+  for (int i = 0; i < 10; ++i) REQUIRE(write_any());
+  file.reset();
+  sqlite3* db = nullptr;
+  sqlite3_open(path.c_str(), &db);
+  REQUIRE(change_store_format(sqlite_connection{db}.get(), sqlite_file::format_without_log));
+  disk.on_change = [this] { check_crash(random() % 5); };
+  int allowed = 0, left = 0;
+  disk.is_full = [&left] { return --left < 0; };
+  for (; select_after_crash("PRAGMA user_version") == 1; ++allowed) {
+    REQUIRE(allowed < 200);
+    left = allowed;
+    static_cast<void>(sqlite_file::open(path, 0ms));
   }
+  disk.is_full = [] { return false; };
+  CHECK(allowed > 2);
   open();
   for (int i = 0; i < 50; ++i) check_any_read();
 }
@@ -171,7 +172,9 @@ TEST_CASE_FIXTURE(modelled_store, "a backup of a running store has format 1 and 
        copy->step().value();)
     REQUIRE(write_any());
   REQUIRE(target->publish());
-  CHECK(sqlite_file::change_format(target->path(), 1).value() == 1);
+  sqlite3* db = nullptr;
+  sqlite3_open(target->path().c_str(), &db);
+  CHECK(select_number(sqlite_connection{db}.get(), "PRAGMA user_version") == 1);
   CHECK((as_map(sqlite_reader::open(target->path()).value()->next().value()) ==
          as_map(acknowledged.read(everything()).rows)));
 }

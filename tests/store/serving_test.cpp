@@ -67,9 +67,10 @@ struct served {
 
 /// A node that asks and waits.
 struct asking {
-  explicit asking(const served& of) : line{dial(socket_of(of.file()))} {
+  explicit asking(const served& of, std::uint64_t speaks = protocol)
+      : line{dial(socket_of(of.file()))} {
     REQUIRE(line.is_open());
-    line.put(hello{protocol, "alpha"});
+    line.put(hello{speaks, "alpha"});
     REQUIRE(next(greeted));
   }
   template <class T>
@@ -125,38 +126,27 @@ TEST_CASE("changes and looks are answered in order, and kept over the process's 
   CHECK(again.ask({.changes = {}, .looks = {{"k"}}}).looks[0].version == version);
 }
 
-TEST_CASE("a file's epoch outlasts its process, and ends with any write without marks") {
+TEST_CASE("a read of the epoch key returns the file's identity, also after a restart") {
   served s;
   const auto current = [&s] {
     return asking{s}.ask({.changes = {}, .looks = {{std::string{epoch_key}}}}).looks.at(0).value;
   };
-  const auto write_with_marks = [&s](const std::string& key) {
-    asking{s}.ask({.changes = {{key, 0, "1"}, rewind_detector{"alpha", 1}.next_pipelined_marker()},
-                   .looks = {}});
-  };
-  const std::string first = current();
-  CHECK(epoch::in(first).is_proof);
-  for (const char* const key : {"a", "b"}) {
-    write_with_marks(key);
-    s.end();
-    s.begin();
-    CHECK(current() == first);
-  }
-  const change deletion{"none", 0, {}, false, {{"a", {}}}};
-  SUBCASE("by a node of release 0.3") { asking{s}.ask({.changes = {deletion}, .looks = {}}); }
-  SUBCASE("by a process of an earlier release that opens the file") {
-    s.end();
-    CHECK(sqlite_file::open(s.file(), 1s).value()->write({&deletion, 1}));
-    s.begin();
-  }
-  write_with_marks("c");
+  const std::string identity = asking{s}.greeted.store_id;
+  CHECK_FALSE(identity.empty());
+  CHECK(current() == identity);
+  asking{s}.ask({.changes = {{"a", 0, "1"}}, .looks = {}});
   s.end();
   s.begin();
-  const std::string second = current();
-  CHECK(second != first);
-  CHECK(epoch::in(second).is_proof);
-  write_with_marks("d");
-  CHECK(current() == second);
+  CHECK(current() == identity);
+}
+
+TEST_CASE("a node of release 0.8 is told why it is refused, and its writes are ignored") {
+  const served s;
+  asking old{s, 2};
+  const outcome refusal = old.ask({.changes = {{"a", 0, "1"}}, .looks = {}});
+  CHECK(coppice::errc{refusal.code} == coppice::errc::unreachable);
+  CHECK(refusal.why == other_protocol_text(socket_of(s.file())));
+  CHECK(asking{s}.ask({.changes = {}, .looks = {{"a"}}}).looks.at(0).version == 0);
 }
 
 TEST_CASE("batches that are in flight together are applied and answered in order") {

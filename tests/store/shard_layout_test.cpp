@@ -498,14 +498,6 @@ TEST_CASE("a node follows a move that has not recorded its URL, if it finds the 
   check_refused(x.start(x.urls), "Its last move went to pg://d");
 }
 
-TEST_CASE("a running node follows the move of an older release after the source is deleted") {
-  busy_deployment x{1};
-  REQUIRE(x.move({1, "pg://d"}));
-  x.forget_former_addresses();
-  x.servers["pg://b"].is_down = true;
-  CHECK(x.writer.reaches_all());
-}
-
 TEST_CASE("a move that the home has forgotten is listed again, with a crash at any step") {
   for (const char* target : {"pg://d", "etcd://d"})
     for (const std::size_t kept_commits : {0U, 1U})

@@ -291,10 +291,10 @@ class world {
     ++pauses;
     ++b.row;
     const retry_options& how = specs_[a.child].backoff;
-    REQUIRE((b.row <= how.tries || b.is_parked));
-    milliseconds whole = how.first;
-    for (std::uint32_t n = 1; n < b.row && whole < how.most; ++n) whole *= 2;
-    whole = b.is_parked ? how.most : std::min(whole, how.most);
+    REQUIRE((b.row <= how.max_attempts || b.is_parked));
+    milliseconds whole = how.initial_delay;
+    for (std::uint32_t n = 1; n < b.row && whole < how.max_delay; ++n) whole *= 2;
+    whole = b.is_parked ? how.max_delay : std::min(whole, how.max_delay);
     REQUIRE(a.after <= whole);
     REQUIRE(2 * a.after >= whole);
     b.not_before = now_ + a.after;

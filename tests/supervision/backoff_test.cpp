@@ -14,7 +14,7 @@ namespace {
 /// Pauses of 100, 200 and 400 ms, each cut to no less than its half, and nothing after them.
 constexpr retry_options three_tries{.initial_delay = 100ms, .max_delay = 400ms, .max_attempts = 3};
 
-child_options with_pauses(std::string id, bool park = false, backoff how = three_tries) {
+child_options with_pauses(std::string id, bool park = false, retry_options how = three_tries) {
   return {.id = std::move(id), .backoff = how, .park = park};
 }
 
@@ -521,7 +521,7 @@ TEST_CASE("a parked child leaves the memory of others' failures alone") {
 }
 
 TEST_CASE("a backoff that cannot be meant is refused with what to change") {
-  const auto spec = [](backoff how) {
+  const auto spec = [](retry_options how) {
     return sentence(validate(child_options{.id = "a", .backoff = how}));
   };
   CHECK(spec({}) == "");

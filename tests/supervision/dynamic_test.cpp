@@ -122,7 +122,7 @@ TEST_CASE(
 
 TEST_CASE("a dynamic supervisor takes no more children than it may have") {
   dynamic_options spec;
-  spec.capacity = 2;
+  spec.max_children = 2;
   crew w{1, spec};
   const address a = w.add("a");
   w.add("b");

@@ -145,35 +145,6 @@ TEST_CASE("all moving keys wait while a host keeps more of them than it can list
   CHECK(n.route(key) == route_kind::send);
 }
 
-TEST_CASE("beside an earlier release, plain keys leave an unready peer at once, as they do there") {
-  placed_node n{placement_kind::plain_keys, hosts({"a", "b"})};
-  n.agree();
-  const std::string key = n.key_of(1);
-  n.view.members[1].is_ready = false;
-  n.update();
-  CHECK(n.rules.route(key, n.now).node == 1);
-  n.view.has_earlier_release = true;
-  n.update();
-  CHECK(n.route(key) == route_kind::send);
-  CHECK(n.rules.route(key, n.now).node == placement::here);
-}
-
-TEST_CASE("beside an earlier release, a singleton goes to the node that its id selects") {
-  placed_node probe{placement_kind::durable_singleton, hosts({"a", "b"})};
-  const bool is_a_selected = probe.rules.owner_of("0", 1) == 0;
-  placed_node n{placement_kind::durable_singleton, hosts({is_a_selected ? "b" : "a"})};
-  REQUIRE(n.rules.serves("0", n.now));
-  n.view.members.push_back({1, is_a_selected ? "a" : "b", 1, true});
-  n.update();
-  CHECK(n.rules.serves("0", n.now));
-  CHECK(n.rules.route("0", n.now).node == placement::here);
-  n.view.has_earlier_release = true;
-  n.update();
-  CHECK(n.rules.is_foreign("0", n.now));
-  CHECK(n.rules.may_release());
-  CHECK(n.rules.route("0", n.now).node == 1);
-}
-
 TEST_CASE("only replicas and durable groups bypass a host, and only if they have another") {
   using enum placement_kind;
   const auto bypasses = [](placement_kind kind, bypass_level level, bool has_role = true) {

@@ -49,18 +49,6 @@ struct standby {
   tick now = 1;
 };
 
-/// What `teller::tell` and the router of release 0.7 decide for a durable group.
-std::uint32_t owner_in_0_7(const placement_view& view, const std::string& key) {
-  std::set<std::uint64_t> ranks;
-  for (const placement_member& m : view.members)
-    if (m.has_role && m.is_ready && !m.is_suspect) ranks.insert(m.rank);
-  std::vector<serving_node> all;
-  for (const placement_member& m : std::span{view.members}.subspan(1))
-    all.push_back({route_hash(m.name),
-                   !m.is_ready || m.is_suspect || (!ranks.empty() && m.rank > *ranks.begin())});
-  return 1 + static_cast<std::uint32_t>(node_for(key, all));
-}
-
 }  // namespace
 
 TEST_CASE_FIXTURE(standby, "each crash doubles a better host's probation, up to 256 s") {
@@ -132,7 +120,6 @@ TEST_CASE("a new host is on probation only if it is better than all established 
   placement_view view = established_hosts({0, 1});
   SUBCASE("the other is drained") { view.members[1].is_drained = true; }
   SUBCASE("the other cannot start the singleton") { ++view.members[1].rank; }
-  SUBCASE("a node of release 0.7 is connected") { view.has_earlier_release = true; }
   CHECK_FALSE(is_on_probation(view));
 }
 
@@ -150,23 +137,4 @@ TEST_CASE("a refused connection sends no durable key to a worse rank") {
   rules.on_view(view, 1);
   rules.avoid(1, 100);
   for (int key = 0; key < 20; ++key) CHECK(rules.owner_of(std::to_string(key), 1) == 1U);
-}
-
-TEST_CASE("beside release 0.7, a caller picks the owner that a caller of that release picks") {
-  std::minstd_rand random{1};
-  for (int round = 0; round < 500; ++round) {
-    placement_view view = established_hosts({0, 0, 0, 0, 0});
-    view.has_earlier_release = true;
-    view.members[0].has_role = false;
-    for (placement_member& m : std::span{view.members}.subspan(1)) {
-      m.rank = m.declared_rank = static_cast<std::uint32_t>(random() % 3);
-      m.is_ready = random() % 2 == 0;
-      m.is_suspect = random() % 4 == 0;
-      m.state.is_established = random() % 2 == 0;
-    }
-    placement rules{placement_kind::durable_keys, "group", view.members.front(), 1};
-    rules.on_view(view, 1);
-    const std::string key = std::to_string(round);
-    REQUIRE(rules.owner_of(key, 1) == owner_in_0_7(view, key));
-  }
 }

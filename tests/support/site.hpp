@@ -52,6 +52,7 @@ struct site {
       auto opened = coppice::store::sqlite_file::open(file(), 10s);
       const auto listening = coppice::store::listen_at(coppice::store::socket_of(file()));
       if (!opened || !listening) return 1;
+      if (!(*opened)->serve_backups()) return 1;
       int never[2];
       if (::pipe(never) != 0) return 1;
       coppice::store::server serving{std::move(*opened), *listening};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The step for `char` keys in docs/releases/0.6.md. Release 0.5 (e50c3cf9) wrote the golden rows,
+// The step for `char` keys in docs/operating/old-data.md. Release 0.5 wrote the golden rows,
 // when this file was compiled against it with -funsigned-char -DWRITE_GOLDEN_ROWS.
 #include "golden_rows.hpp"
 

@@ -284,7 +284,7 @@ TEST_CASE("at the connection limit, only a silent connection is replaced") {
 }
 
 TEST_CASE("a connection that gets no actor is closed and counted") {
-  service s{{.length_bytes = 4}, {.most = 1}};
+  service s{{.length_bytes = 4}, {.max_children = 1}};
   tcp_peer unwelcome = s.connect("unwelcome");
   CHECK(unwelcome.read() == strings{"go away"});
   CHECK(unwelcome.is_closed());

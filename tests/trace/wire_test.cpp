@@ -31,12 +31,12 @@ struct counter : actor<count_up, remark> {
 
 /// Only alpha samples.
 struct traced_nodes : two_nodes::stage {
-  explicit traced_nodes(bool has_feature = true) {
+  traced_nodes() {
     traced::tracer_of(beta.run.system()).configure(0, 2, seen);
     beta.run.system().spawn<counter>({.id = "counter"});
     for (two_nodes::node* n : {&alpha, &beta}) {
       n->out = std::make_shared<two_nodes::pipe>();
-      n->actors->began(*n->other, n->out, false, has_feature);
+      n->actors->began(*n->other, n->out);
     }
     REQUIRE(ask(there, count_up{}));
     seen->all.clear();
@@ -71,12 +71,8 @@ TEST_CASE("a remote request has a span on each node, and a remote send has one")
   CHECK(s.seen->all.at(1).kind == detail::span_kind::client);
 }
 
-TEST_CASE("the context precedes the message, and only for a peer that has the feature") {
+TEST_CASE("the context precedes the message") {
   CHECK(traced_nodes{}.sent(traced::sampled_header) == context_prefix + plain_remark);
-  traced_nodes old{false};
-  CHECK(old.sent(traced::sampled_header) == plain_remark);
-  REQUIRE(old.ask(old.there, count_up{}));
-  CHECK(joined(old.seen->outline()) == "count_up beta:/counter\n");
 }
 
 TEST_CASE("a message that fits only without its context is sent without it") {

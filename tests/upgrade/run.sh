@@ -9,7 +9,7 @@
 # Exits with 77 (skipped) if the release has to be built and is not in this clone.
 set -euo pipefail
 build=$(realpath -e "${1:?usage: run.sh BUILD_DIRECTORY [SCRIPT [SCENARIO] | --build-only]}")
-scripts=(full_stop.py appended_field.py)
+scripts=(full_stop.py refusals.py appended_field.py)
 root=$(realpath "$(dirname "$0")/../..")
 # shellcheck source=tests/upgrade/releases.sh
 source "$root/tests/upgrade/releases.sh"

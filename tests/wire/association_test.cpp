@@ -57,7 +57,6 @@ TEST_CASE("two nodes agree on a session by hello, welcome, ready") {
   const auto& facts = alpha.action(kind::attach).peer;
   CHECK(facts.node == "beta");
   CHECK(facts.incarnation == incarnation_id{7, 1});
-  CHECK(facts.protocol == 1);
   CHECK(facts.message_bytes == limits{}.message_bytes);
   CHECK(beta.hears(alpha, 1) == strings{"began 1", "attach 1"});
   CHECK(beta.action(kind::attach).peer.node == "alpha");
@@ -761,28 +760,6 @@ TEST_CASE("a configuration that differs is reported once per session, and not mo
   CHECK(alpha.hears(beta, 2) == strings{"attach 2 resumed", "send 2 ready by session"});
 }
 
-TEST_CASE("the newest version and the features that both have are used") {
-  auto old = identity_of("alpha", 1), recent = identity_of("beta", 1);
-  old.newest = 3;
-  recent.oldest = 2;
-  recent.newest = 5;
-  old.features = {"a", "b"};
-  recent.features = {"b", "c"};
-  party alpha{old, "beta"}, beta{recent, "alpha"};
-  beta.start();
-  beta.dial_failed();
-  alpha.start();
-  alpha.opened(1, true);
-  beta.opened(1, false);
-  beta.hears(alpha, 1);
-  alpha.hears(beta, 1);
-  CHECK(alpha.action(kind::attach).peer.protocol == 3);
-  CHECK(alpha.action(kind::attach).peer.features == strings{"b"});
-  beta.hears(alpha, 1);
-  CHECK(beta.action(kind::attach).peer.protocol == 3);
-  CHECK(beta.action(kind::attach).peer.features == strings{"b"});
-}
-
 TEST_CASE("a peer that refuses is dialled seldom, and said to do so once") {
   party alpha{"alpha", "beta"};
   alpha.start();
@@ -829,7 +806,7 @@ TEST_CASE("a node that answers at another one's address is not taken for it") {
   gamma.opened(1, false);
   gamma.hears(alpha, 1);
   CHECK(read_refuse(std::span{gamma.sent[1]}.subspan(frame_header))->code == refusal::wrong_node);
-  auto w = welcome{.protocol = 1,
+  auto w = welcome{.protocol = coppice::detail::protocol_version,
                    .cluster = "shop",
                    .from = "gamma",
                    .to = "alpha",

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// What travels between nodes is what the first release sends and understands: golden/messages.txt.
+// What travels between nodes in protocol 2: golden/messages.txt.
 #include "golden.hpp"
 #include "wire_shop.hpp"
 
@@ -187,7 +187,7 @@ const lines what_the_visitor_hears{
 
 }  // namespace
 
-TEST_CASE("two nodes say to each other what those of the first release did, byte by byte") {
+TEST_CASE("two nodes say to each other what protocol 2 has recorded, byte by byte") {
   play p;
   const lines said = p.live();
   golden::keep("play", said);
@@ -195,7 +195,7 @@ TEST_CASE("two nodes say to each other what those of the first release did, byte
         golden::text(golden::without_sentences(golden::part("play"))));
 }
 
-TEST_CASE("a node and one of the first release understand each other, whoever of them begins") {
+TEST_CASE("a node and a recorded one understand each other, whoever of them begins") {
   const lines released = golden::part("play");
   REQUIRE(released.size() > 30);
   play asks;
@@ -211,7 +211,7 @@ TEST_CASE("a node and one of the first release understand each other, whoever of
   CHECK(answers.s.notes == lines{"hello", "mirror from /store"});
 }
 
-TEST_CASE("a caller's deadline and a delegated refusal are appended as in release 0.8") {
+TEST_CASE("a caller's deadline and a delegated refusal have the bytes of protocol 2") {
   struct caller : actor<take> {
     caller(ref<take> next, std::chrono::milliseconds timeout) : next_(next), timeout_(timeout) {}
     task<result<left>> on(const take& t) {
@@ -249,10 +249,10 @@ TEST_CASE("a caller's deadline and a delegated refusal are appended as in releas
         golden::text(golden::without_sentences(golden::part("appended"))));
 }
 
-TEST_CASE("frames and handshakes are those of the first release, byte by byte") {
+TEST_CASE("frames and handshakes are those of protocol 2, byte by byte") {
   using namespace wire;
   hello h;
-  h.newest = h.oldest = 1;
+  h.newest = h.oldest = detail::protocol_version;
   h.cluster = "shop";
   h.from = "alpha";
   h.to = "beta";
@@ -262,9 +262,8 @@ TEST_CASE("frames and handshakes are those of the first release, byte by byte") 
   h.session = 2;
   h.has = {300, 5};
   h.message_bytes = 1u << 24;
-  h.features = {"one", "two"};
   welcome w;
-  w.protocol = 1;
+  w.protocol = detail::protocol_version;
   w.cluster = "shop";
   w.from = "beta";
   w.to = "alpha";
@@ -273,7 +272,6 @@ TEST_CASE("frames and handshakes are those of the first release, byte by byte") 
   w.session = 3;
   w.has = {1, 70'000};
   w.message_bytes = 1u << 20;
-  w.features = {"two"};
   const auto text = std::as_bytes(std::span{"text", 4});
   lines all{"- frames"};
   const auto add = [&all](frame_kind what, std::span<const std::byte> bytes) {

@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include "golden.hpp"
 #include "party.hpp"
 
 #include <doctest/doctest.h>
@@ -19,7 +20,7 @@ std::span<const std::byte> payload(const std::vector<std::byte>& frame) {
 
 hello hello_of(std::string from, std::string to) {
   hello h;
-  h.newest = h.oldest = 1;
+  h.newest = h.oldest = coppice::detail::protocol_version;
   h.cluster = "shop";
   h.from = std::move(from);
   h.to = std::move(to);
@@ -65,14 +66,12 @@ TEST_CASE("what is said in a handshake is heard") {
   h.session = 3;
   h.has = {10, 20};
   h.message_bytes = 1'000;
-  h.features = {"one", "two"};
   const auto heard = read_hello(payload(write(h)));
   REQUIRE(heard);
   CHECK(heard->cluster == "shop");
   CHECK(heard->to_incarnation == incarnation_id{8, 9});
   CHECK(heard->session == 3);
   CHECK(heard->has == received{10, 20});
-  CHECK(heard->features == strings{"one", "two"});
   CHECK(read_ready(payload(write(ready{4})))->session == 4);
   const auto no = read_refuse(payload(write(refuse{refusal::busy, "so"})));
   CHECK(no->code == refusal::busy);
@@ -80,38 +79,50 @@ TEST_CASE("what is said in a handshake is heard") {
   CHECK(read_goodbye(write_goodbye({"bye"}))->text == "bye");
 }
 
-TEST_CASE("the bytes of a hello are those of the first release") {
+TEST_CASE("the hello of release 0.8 is refused, with a text that says what to do") {
+  const auto recorded = golden::bytes(
+      "9c"  // twelve fields
+      "0101"  // protocol versions
+      "a473686f70"  // shop
+      "a5616c706861"  // alpha
+      "a462657461"  // beta
+      "920701"  // incarnation
+      "cd1234"  // digest
+      "920000"  // no incarnation of the acceptor known
+      "02"  // session
+      "92cd012c00"  // received: 300 user frames
+      "ce01000000"  // message_bytes
+      "90");  // no features
+  guests g;
+  g.r.opened(1, "", g.now);
+  const auto verdict = g.r.said_hello(1, recorded);
+  CHECK(verdict.peer.empty());
+  CHECK(verdict.has_other_protocol == "alpha");
+  const auto no = read_refuse(payload(verdict.answer));
+  REQUIRE(no);
+  CHECK(no->code == refusal::protocol);
+  CHECK(no->text ==
+        "node alpha speaks protocol 1, and this node speaks 2; stop all nodes before you start the "
+        "new release");
+}
+
+TEST_CASE("only a node of this cluster can report another protocol") {
   hello h = hello_of("alpha", "beta");
-  h.digest = 0x1234;
-  h.session = 2;
-  h.has = {300, 0};
-  h.message_bytes = 16'777'216;
-  const auto bytes = write(h);
-  std::string hex;
-  for (const auto b : bytes) {
-    char two[3];
-    std::snprintf(two, sizeof two, "%02x", std::to_integer<unsigned>(b));
-    hex += two;
-  }
-  CHECK(hex ==
-        "01000028"            // a hello of 40 bytes
-        "9c"                  // twelve fields
-        "0101"                // protocol versions
-        "a473686f70"          // shop
-        "a5616c706861"        // alpha
-        "a462657461"          // beta
-        "920701"              // incarnation
-        "cd1234"              // digest
-        "920000"              // no incarnation of the acceptor known
-        "02"                  // session
-        "92cd012c00"          // received: 300 user frames
-        "ce01000000"          // message_bytes
-        "90");                // no features
+  h.newest = h.oldest = 1;
+  std::string certificate = "alpha";
+  SUBCASE("not one of another cluster") { h.cluster = "bank"; }
+  SUBCASE("not one with another node's certificate") { certificate = "gamma"; }
+  SUBCASE("not an unknown one") { h.from = certificate = "delta"; }
+  guests g;
+  g.r.opened(1, certificate, g.now);
+  const auto verdict = g.r.said_hello(1, payload(write(h)));
+  CHECK(verdict.peer.empty());
+  CHECK(verdict.has_other_protocol.empty());
 }
 
 TEST_CASE("fields that a later version has appended are passed over, missing ones have defaults") {
   struct future_hello {
-    std::uint32_t newest = 2, oldest = 1;
+    std::uint32_t newest = 2, oldest = 2;
     std::string cluster = "shop", from = "alpha", to = "beta";
     incarnation_id incarnation{7, 1};
     std::uint64_t digest = 0;
@@ -119,7 +130,6 @@ TEST_CASE("fields that a later version has appended are passed over, missing one
     std::uint64_t session = 1;
     received has{};
     std::uint64_t message_bytes = 0;
-    std::vector<std::string> features{};
     std::string mood = "good";
     std::vector<std::pair<int, int>> more{{1, 2}};
   };
@@ -129,7 +139,7 @@ TEST_CASE("fields that a later version has appended are passed over, missing one
   CHECK_FALSE(objection(*later, beta, ""));
 
   struct early_hello {
-    std::uint32_t newest = 1, oldest = 1;
+    std::uint32_t newest = 2, oldest = 2;
     std::string cluster = "shop", from = "alpha", to = "beta";
     incarnation_id incarnation{7, 1};
   };
@@ -156,15 +166,10 @@ TEST_CASE("each thing that can be wrong with a hello has its code and its senten
   CHECK(code_of(h) == "cluster");
   CHECK(objection(h, beta, "")->text == "node beta belongs to cluster shop, not to \"bank\"");
   h = hello_of("alpha", "beta");
-  h.oldest = h.newest = 2;
-  CHECK(code_of(h) == "protocol");
-  CHECK(objection(h, beta, "")->text ==
-        "node beta speaks the protocol's versions 1 to 1, not 2 to 2");
-  h.oldest = h.newest = 0;
-  CHECK(code_of(h) == "protocol");
-  h.oldest = 2;
-  h.newest = 1;
-  CHECK(code_of(h) == "protocol");
+  for (const std::uint32_t other : {0U, 1U, 3U}) {
+    h.oldest = h.newest = other;
+    CHECK(code_of(h) == "protocol");
+  }
   CHECK(code_of(hello_of("beta", "beta")) == "own_name");
   CHECK(code_of(hello_of("alpha", "gamma")) == "wrong_node");
   CHECK(code_of(hello_of("alpha", "beta"), "alpha").empty());
@@ -289,8 +294,8 @@ TEST_CASE("of too many links that do not say who they are the oldest has to go")
 TEST_CASE("any bytes whatsoever are a handshake frame or an error") {
   std::mt19937 random{4};
   const std::vector<std::vector<std::byte>> good{
-      encoded(hello_of("alpha", "beta")), encoded(welcome{.protocol = 1, .features = {"a", "b"}}),
-      encoded(ready{1}), encoded(refuse{refusal::busy, "x"}), encoded(goodbye{"x"})};
+      encoded(hello_of("alpha", "beta")), encoded(welcome{.protocol = 2}), encoded(ready{1}),
+      encoded(refuse{refusal::busy, "x"}), encoded(goodbye{"x"})};
   int read = 0;
   for (int i = 0; i < 50'000; ++i) {
     auto bytes = good[random() % good.size()];

@@ -71,6 +71,7 @@ struct party {
                         std::string{coppice::wire::name(x.reason)} + ": " + x.text);
           break;
         case kind::digest_differs: all.push_back("digest differs"); break;
+        case kind::other_protocol: all.push_back("other protocol"); break;
         case kind::note: all.push_back("note " + x.text); break;
       }
     }

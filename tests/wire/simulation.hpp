@@ -658,6 +658,7 @@ inline void process::carry_out(peering& p, association::action& x) {
       p.in.reset();
       break;
     case kind::digest_differs: demand(false, "the digests differ"); break;
+    case kind::other_protocol: demand(false, "the protocols differ"); break;
     case kind::note: world_.trace("%s: %s", who.c_str(), x.text.c_str()); break;
   }
 }

@@ -235,7 +235,7 @@ class restore_job {
     old_number_ = replacement.old_number();
     auto old_leases = replacement.old_records(restored_leases::first_key, restored_leases::end_key);
     leases_.extract(old_leases);
-    const auto to = store::write_sqlite_snapshot(replacement.target(), replacement.needs_log());
+    const auto to = store::write_sqlite_snapshot(replacement.target(), true);
     if (!to) return to.error();
     if (auto written = write(**to); !written) return written.error();
     return replacement.install();

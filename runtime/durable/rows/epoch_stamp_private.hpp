@@ -10,7 +10,7 @@
 ///
 /// A scan reads the current stamp before it begins, and stores it when it is complete. After a full
 /// stop, a node that finds the stored stamp still current needs no scan. See
-/// docs/internals/epochs.md.
+/// docs/internals/stamps.md.
 namespace coppice::detail {
 
 /// Stored: fields are appended.

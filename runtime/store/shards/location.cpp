@@ -55,10 +55,7 @@ std::string follow_shard(shard_servers& servers, const shard_address& last,
   if (is_former_address(shard, last)) return shard.url;
   // The command's cluster file may spell the URLs differently.
   const auto found = label_at(servers, last.url);
-  // Release 0.5 does not wait for the nodes, so its user may already have deleted the source.
-  const bool has_left =
-      found ? found->is_replaced_by(shard.label()) : shard.former_addresses.empty();
-  return has_left ? shard.url : last.url;
+  return found && found->is_replaced_by(shard.label()) ? shard.url : last.url;
 }
 
 }  // namespace coppice::store

@@ -136,10 +136,6 @@ std::vector<piece> sqlite_replacement::old_records(const std::string& from,
   return found;
 }
 
-bool sqlite_replacement::needs_log() const {
-  return !existed_ || (old_ && store_format(old_.get()) >= sqlite_file::format);
-}
-
 result<void> sqlite_replacement::keep_old_files(const std::string& kept) {
   if (existed_ && ::link(path_.c_str(), kept.c_str()) != 0) {
     std::error_code failed;  // not every file system has hard links

@@ -25,9 +25,6 @@ class sqlite_replacement {
   std::uint64_t old_number() const;
   std::vector<piece> old_records(const std::string& from, const std::string& to) const;
 
-  /// Whether the new file gets format 2: the old one has it, or there is none.
-  bool needs_log() const;
-
   /// The new file, for the caller to fill.
   staged_file& target() noexcept { return *target_; }
   /// Returns the path at which the old data is kept; empty if there was none.

@@ -78,9 +78,9 @@ class worker : public actor<job> {
   done on(const job& j) { return misbehave(j.fault), done{}; }
 };
 
-class delegate : public actor<job> {
+class forwarder : public actor<job> {
  public:
-  explicit delegate(ref<job> workers) : workers_(std::move(workers)) {}
+  explicit forwarder(ref<job> workers) : workers_(std::move(workers)) {}
   task<result<done>> on(const job& j) {
     misbehave(j.fault);
     auto asked = ask(workers_, job{j.id, "none"}, std::chrono::seconds{10});
@@ -144,7 +144,7 @@ int main(int argc, char** argv) {
     api.get<count_polls>("/polls", top.add<poller>("poller"));
     if (has_processes) {
       const auto isolated =
-          top.isolated<delegate>({.id = "isolated", .max_in_flight = 1}, {}, workers);
+          top.isolated<forwarder>({.id = "isolated", .max_in_flight = 1}, {}, workers);
       // In a large instrumented program, finding the source lines of a first crash takes seconds.
       api.post<job>("/isolated/{id}/{fault}", isolated, {.deadline = std::chrono::seconds{25}});
       api.post<job>("/isolated-queue/{id}/{fault}",

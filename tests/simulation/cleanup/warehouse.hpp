@@ -26,7 +26,7 @@ class warehouse {
     deletion_model& model = nodes_.deletions.model;
     model.journals["shelves/log"] = {.max_entries = log_entries};
     model.journals["shelves/recent"] = {.max_age = recent_age};
-    model.queues["jobs"] = {jobs_queue().most, jobs_queue().life};
+    model.queues["jobs"] = {jobs_queue().capacity, jobs_queue().time_to_live};
     model.was_handled = [this](std::string_view queue, std::string_view fields) {
       return seen_.handled.contains({std::string{queue}, packed_value::of(fields)[0].number});
     };

@@ -154,10 +154,10 @@ class scenario {
                verbose} {
     random_source random{p.seed};
     options_.retry = {20ms, 400ms, random.pick({1u, 2u, 20u})};
-    options_.each = 1s;
-    options_.life = random.pick<milliseconds>({1s, 20s, 1'000h});
-    options_.in_hand = random.pick({1u, 4u, 64u});
-    options_.most = random.pick({32u, 1'000'000u});
+    options_.attempt_timeout = 1s;
+    options_.time_to_live = random.pick<milliseconds>({1s, 20s, 1'000h});
+    options_.max_in_flight = random.pick({1u, 4u, 64u});
+    options_.capacity = random.pick({32u, 1'000'000u});
     options_.role = random.pick<std::string>({"", "", role_of_one, role_of_two});
     has_guard_ = random.one_in(4);
   }

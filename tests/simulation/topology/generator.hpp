@@ -85,8 +85,8 @@ class generator : random_source {
     stage s{kind, name_of(kind) + std::to_string(plan_.stages.size())};
     s.group.id = s.group.child.id = s.guard.id = s.queue.id = s.id;
     if (kind == part::topic) s.queue.id += "_next";
-    s.queue.each = s.group.inbox.attempt_timeout = plan_.attempt_timeout;
-    if (kind == part::replicas) s.group.copies = pick({1u, 3u});
+    s.queue.attempt_timeout = s.group.inbox.attempt_timeout = plan_.attempt_timeout;
+    if (kind == part::replicas) s.group.replicas = pick({1u, 3u});
     if (kind == part::plain) {  // otherwise a few exceptions would stop the whole tree
       s.group.child.backoff = {};
       s.group.child.park = true;
@@ -99,18 +99,18 @@ class generator : random_source {
   void shrink_limits(stage& s) {
     s.group.child.backoff = {1ms, 50ms, 1'000};
     if (one_in(4)) s.group.child.capacity = 4;
-    if (s.kind == part::replicas) s.group.in_hand = pick({0u, 1u});
+    if (s.kind == part::replicas) s.group.max_in_flight = pick({0u, 1u});
     if (s.is_keyed()) {
-      s.group.idle = pick({100ms, 2'000ms, 61'000ms});
-      if (one_in(3)) s.group.most = 3;
+      s.group.passivate_after = pick({100ms, 2'000ms, 61'000ms});
+      if (one_in(3)) s.group.capacity = 3;
     }
-    s.guard.in_hand = pick({0u, 1u, 4u});
+    s.guard.max_in_flight = pick({0u, 1u, 4u});
     s.guard.breaker = {50ms, 500ms, 3};
-    if (plan_.handlers.overruns) s.guard.each = pick({0ms, 500ms});
-    s.queue.in_hand = pick({1u, 4u, 16u, 64u});
+    if (plan_.handlers.overruns) s.guard.attempt_timeout = pick({0ms, 500ms});
+    s.queue.max_in_flight = pick({1u, 4u, 16u, 64u});
     s.queue.retry = {20ms, 400ms, pick({1u, 2u, 3u, 1'000u})};
     // `most` also bounds the dead letters, and a deleted one could not be told from a lost message.
-    if (s.queue.retry.max_attempts == 1'000) s.queue.most = pick({64u, 256u});
+    if (s.queue.retry.max_attempts == 1'000) s.queue.capacity = pick({64u, 256u});
   }
 
   void choose_faults() {
@@ -200,7 +200,7 @@ class generator : random_source {
     subscription_plan troubled{.queue = {.id = topic + "_troubled", .retry = retry}};
     troubled.is_stuck = one_in(2);
     if (!troubled.is_stuck) troubled.work = 40ms;
-    if (!troubled.is_stuck && one_in(2)) troubled.queue.most = 32;
+    if (!troubled.is_stuck && one_in(2)) troubled.queue.capacity = 32;
     plan_.subscriptions = {troubled,
                            {.queue = {.id = topic + "_partial", .retry = retry},
                             .first_node = plan_.nodes == 1 ? 0 : 1 + below(plan_.nodes - 1)}};
@@ -221,11 +221,11 @@ class generator : random_source {
     else if (s.kind == part::plain) vary(s.group.child, *this, plan_.option_rarity);
     else if (s.kind != part::queue) vary(s.group, *this, plan_.option_rarity);
     if (s.kind != part::plain && s.kind != part::replicas) make_valid_for_keys(s.group);
-    if (s.group.in_hand == 0) s.group.max_copies = 0;
+    if (s.group.max_in_flight == 0) s.group.max_replicas = 0;
     if (s.group.child.backoff == no_backoff) s.group.child.park = false;
     // A message could never be handled if every attempt timed out.
     for (milliseconds* const timeout :
-         {&s.queue.each, &s.group.inbox.attempt_timeout, &s.guard.each})
+         {&s.queue.attempt_timeout, &s.group.inbox.attempt_timeout, &s.guard.attempt_timeout})
       if (*timeout > 0ms) *timeout = std::max(*timeout, 3 * plan_.handlers.work);
     // A repeat is a new request once a trusted clock says that the key has expired.
     const milliseconds unnoticed = plan_.is_one_clock_ahead ? 0ms : 2 * plan_.clock_skew;

@@ -60,16 +60,16 @@ inline auto options_of(const child_options&) {
       choose("park", &s::park, {true})};
 }
 
-inline std::vector<backoff> retry_choices() {
+inline std::vector<retry_options> retry_choices() {
   return {{5ms, 100ms, 1'000}, {20ms, 400ms, 1}, {100ms, 5s, 3}, {2s, 20s, 20}};
 }
 
 inline auto options_of(const inbox_options&) {
   using s = inbox_options;
   return std::tuple{choose("retry", &s::retry, retry_choices()),
-                    choose("each", &s::each, {1s, 5s, 15min}),
-                    choose("in_hand", &s::in_hand, {1, 3, 8, 32, 60'000}),
-                    choose("most", &s::most, {32, 100, 100'000'000}),
+                    choose("attempt_timeout", &s::attempt_timeout, {1s, 5s, 15min}),
+                    choose("max_in_flight", &s::max_in_flight, {1, 3, 8, 32, 60'000}),
+                    choose("capacity", &s::capacity, {32, 100, 100'000'000}),
                     choose("report_after", &s::report_after, {1ms, 2s})};
 }
 
@@ -77,13 +77,13 @@ inline auto options_of(const group_options&) {
   using s = group_options;
   return std::tuple{choose("id", &s::id),
                     choose("role", &s::role, {role_of_two, role_of_one}),
-                    choose("copies", &s::copies, {2, 5}),
-                    choose("in_hand", &s::in_hand, {1, 4}),
+                    choose("replicas", &s::replicas, {2, 5}),
+                    choose("max_in_flight", &s::max_in_flight, {1, 4}),
                     choose("child", &s::child),
-                    choose("idle", &s::idle, {100ms, 2s, 24h}),
-                    choose("most", &s::most, {1, 3, 16}),
+                    choose("passivate_after", &s::passivate_after, {100ms, 2s, 24h}),
+                    choose("capacity", &s::capacity, {1, 3, 16}),
                     choose("max_wait", &s::max_wait, {20ms, 100ms, 3s}),
-                    choose("max_copies", &s::max_copies, {5, 12}),
+                    choose("max_replicas", &s::max_replicas, {5, 12}),
                     choose("inbox", &s::inbox),
                     choose("idempotency_ttl", &s::idempotency_ttl, {1s, 1h, ten_years}),
                     choose("rank", &s::rank)};
@@ -93,9 +93,9 @@ inline auto options_of(const guard_options&) {
   using s = guard_options;
   return std::tuple{choose("id", &s::id),
                     choose("retry", &s::retry, {no_backoff, {1ms, 10ms, 20}}),
-                    choose("each", &s::each, {500ms, 5s}),
+                    choose("attempt_timeout", &s::attempt_timeout, {500ms, 5s}),
                     choose("breaker", &s::breaker, {no_backoff, {50ms, 500ms, 1}}),
-                    choose("in_hand", &s::in_hand, {1, 4}),
+                    choose("max_in_flight", &s::max_in_flight, {1, 4}),
                     choose("per_second", &s::per_second, {20, 1'000}),
                     choose("max_wait", &s::max_wait, {20ms, 3s})};
 }
@@ -105,10 +105,10 @@ inline auto options_of(const queue_options&) {
   return std::tuple{choose("id", &s::id),
                     choose("role", &s::role, {role_of_two, role_of_one}),
                     choose("retry", &s::retry, retry_choices()),
-                    choose("each", &s::each, {1s, 5s, 15min}),
-                    choose("life", &s::life, {20s, 1h, ten_years}),
-                    choose("in_hand", &s::in_hand, {1, 3, 8, 32, 60'000}),
-                    choose("most", &s::most, {32, 100, 100'000'000}),
+                    choose("attempt_timeout", &s::attempt_timeout, {1s, 5s, 15min}),
+                    choose("time_to_live", &s::time_to_live, {20s, 1h, ten_years}),
+                    choose("max_in_flight", &s::max_in_flight, {1, 3, 8, 32, 60'000}),
+                    choose("capacity", &s::capacity, {32, 100, 100'000'000}),
                     choose("report_after", &s::report_after, {1ms, 2s})};
 }
 
@@ -166,8 +166,8 @@ void vary(Spec& spec, random_source& random, std::uint64_t rarity) {
 
 /// Resets the options that the builder refuses for a keyed group or a singleton.
 inline void make_valid_for_keys(group_options& group) {
-  group.copies = 1;
-  group.in_hand = group.max_copies = 0;
+  group.replicas = 1;
+  group.max_in_flight = group.max_replicas = 0;
   group.child.own_thread = false;
 }
 
@@ -175,8 +175,9 @@ template <class T>
 void print_value(std::ostream& out, const T& value) {
   if constexpr (std::is_same_v<T, milliseconds>) out << value.count() << " ms";
   else if constexpr (std::is_same_v<T, coppice::shutdown>) out << to_string(value);
-  else if constexpr (std::is_same_v<T, backoff>)
-    out << value.first.count() << ".." << value.most.count() << " ms x " << value.tries;
+  else if constexpr (std::is_same_v<T, retry_options>)
+    out << value.initial_delay.count() << ".." << value.max_delay.count() << " ms x "
+        << value.max_attempts;
   else if constexpr (std::is_enum_v<T>) out << static_cast<int>(value);
   else out << value;
 }

@@ -122,24 +122,24 @@ struct plan : environment {
   /// Whether `deliver` may find a backlog full, which rolls its turn back.
   bool may_refuse_deliveries() const {
     return uses_outbox() && std::any_of(stages.begin(), stages.end(), [](const stage& s) {
-             return s.queue.most < queue_options{}.capacity ||
+             return s.queue.capacity < queue_options{}.capacity ||
                     s.group.inbox.capacity < inbox_options{}.capacity;
            });
   }
   /// Whether a queue may delete dead letters, because they are too many or too old.
   bool may_delete_dead_letters() const {
     return std::any_of(stages.begin(), stages.end(), [](const stage& s) {
-      return s.queue.most < queue_options{}.capacity ||
+      return s.queue.capacity < queue_options{}.capacity ||
              s.group.inbox.capacity < inbox_options{}.capacity ||
-             s.queue.life < queue_options{}.time_to_live;
+             s.queue.time_to_live < queue_options{}.time_to_live;
     });
   }
   /// A handler that takes this long may time out, or be killed by a graceful shutdown.
   milliseconds shortest_timeout() const {
     milliseconds shortest = attempt_timeout;
     for (const stage& s : stages) {
-      shortest = std::min({shortest, s.queue.each, s.group.inbox.attempt_timeout});
-      if (s.guard.each > 0ms) shortest = std::min(shortest, s.guard.each);
+      shortest = std::min({shortest, s.queue.attempt_timeout, s.group.inbox.attempt_timeout});
+      if (s.guard.attempt_timeout > 0ms) shortest = std::min(shortest, s.guard.attempt_timeout);
       if (s.group.child.shutdown != infinity)
         shortest = std::min(shortest, s.group.child.shutdown.deadline());
     }
@@ -148,7 +148,7 @@ struct plan : environment {
   /// The attempt timeout of the queue whose consumer is this stage. Empty: there is no such queue.
   std::optional<milliseconds> queue_timeout_of(std::size_t at) const {
     while (at > 0 && !stages[--at].has_handler())
-      if (stages[at].has_queue()) return stages[at].queue.each;
+      if (stages[at].has_queue()) return stages[at].queue.attempt_timeout;
     return std::nullopt;
   }
 };
@@ -162,7 +162,7 @@ inline void describe_options(std::ostream& out, const stage& s) {
 inline void describe_outbox(std::ostream& out, const plan& p) {
   for (const subscription_plan& s : p.subscriptions)
     out << "\nsubscription " << s.queue.id << ": from " << node_name(s.first_node) << " on, takes "
-        << s.work.count() << " ms, most " << s.queue.most << (s.is_stuck ? ", stuck" : "");
+        << s.work.count() << " ms, capacity " << s.queue.capacity << (s.is_stuck ? ", stuck" : "");
   if (p.uses_reminders()) out << "\nreminders: up to " << p.longest_reminder.count() << " ms";
   if (p.repeats_requests) out << "\nproducers: repeat with idempotency keys";
   if (p.defers_requests != hand_off::ask) out << ", deferred by " << name_of(p.defers_requests);
@@ -184,7 +184,7 @@ inline std::string describe(const plan& p) {
   out << "\nhandlers: take " << h.work.count() << " ms" << (h.fails ? ", fail" : "")
       << (h.defers ? ", retry_later" : "") << (h.throws ? ", throw" : "")
       << (h.overruns ? ", overrun" : "") << (h.erases ? ", erase" : "")
-      << (h.saves ? ", save_so_far" : "") << (h.has_poison ? ", poison" : "")
+      << (h.saves ? ", commit" : "") << (h.has_poison ? ", poison" : "")
       << (h.segfaults ? ", segfault" : "");
   describe_environment(out, p);
   return out.str();

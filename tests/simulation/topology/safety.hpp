@@ -121,8 +121,8 @@ class safety_checker {
   /// No run is long enough for a message to wait for an hour, unless a clock is wrong.
   bool may_expire(const std::string& queue, const detail::queue_letter& letter) const {
     return std::ranges::any_of(plan_.stages, [&](const stage& s) {
-      return s.queue.id == queue && letter.died - letter.put >= s.queue.life.count() &&
-             (s.queue.life < 1h || !plan_.is_one_clock_ahead);
+      return s.queue.id == queue && letter.died - letter.put >= s.queue.time_to_live.count() &&
+             (s.queue.time_to_live < 1h || !plan_.is_one_clock_ahead);
     });
   }
 

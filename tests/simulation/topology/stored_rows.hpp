@@ -30,13 +30,13 @@ inline std::vector<queue_info> queues_in(const plan& p) {
       all.push_back(
           {s.id + ".inbox", s.id, s.group.inbox.retry.max_attempts, s.group.inbox.capacity});
     if (p.uses_outbox() && s.broker_partitions > 0)
-      all.push_back({s.id + ".inbox", s.id, inbox_options{}.retry.max_attempts, s.queue.most});
+      all.push_back({s.id + ".inbox", s.id, inbox_options{}.retry.max_attempts, s.queue.capacity});
     if (s.has_queue())
-      all.push_back({s.queue.id, s.queue.id, s.queue.retry.max_attempts, s.queue.most});
+      all.push_back({s.queue.id, s.queue.id, s.queue.retry.max_attempts, s.queue.capacity});
     if (s.kind != part::topic) continue;
     for (const auto& [queue, first_node, work, is_stuck] : p.subscriptions)
       all.push_back(
-          {queue.id, queue.id, queue.retry.max_attempts, queue.most, first_node, is_stuck});
+          {queue.id, queue.id, queue.retry.max_attempts, queue.capacity, first_node, is_stuck});
   }
   return all;
 }
