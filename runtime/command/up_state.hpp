@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/base/protocol_private.hpp>
+#include <coppice/runtime/base/protocol.hpp>
 #include <coppice/runtime/command/pids.hpp>
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/base/protocol_private.hpp>
+#include <coppice/runtime/base/protocol.hpp>
 #include <coppice/runtime/http/admin/api_authorisation_private.hpp>
 #include <coppice/runtime/http/admin/api_changes_private.hpp>
 #include <coppice/runtime/http/admin/api_inspection_private.hpp>

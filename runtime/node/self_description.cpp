@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A node that `coppice restart` has started only to learn what its builders declare.
 #include <coppice/runtime/base/exit_codes_private.hpp>
-#include <coppice/runtime/base/protocol_private.hpp>
+#include <coppice/runtime/base/protocol.hpp>
 #include <coppice/runtime/catalog/description_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/node_private.hpp>

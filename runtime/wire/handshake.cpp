@@ -219,7 +219,7 @@ reception::verdict reception::said_hello(link_id link, std::span<const std::byte
     found = no(refusal::malformed, said.error().why()->what);
   } else {
     found = objection(*said, me_, v.certificate_name);
-    if (!found && std::find(nodes_.begin(), nodes_.end(), said->from) == nodes_.end())
+    if ((!found || found->code == refusal::protocol) && std::ranges::count(nodes_, said->from) == 0)
       found = no(refusal::unknown_node, "the configuration of node " + me_.node +
                                             " knows no node " + in_quotes(said->from));
   }

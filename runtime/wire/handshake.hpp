@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/actors/result.hpp>
-#include <coppice/runtime/base/protocol_private.hpp>
+#include <coppice/runtime/base/protocol.hpp>
 #include <coppice/runtime/config/limits.hpp>
 #include <coppice/runtime/wire/frame.hpp>
 

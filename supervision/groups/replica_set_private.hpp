@@ -10,8 +10,8 @@
 
 namespace coppice::detail {
 
-/// The local replicas of a group. The builder adds the first `copies`; this class starts and stops
-/// those beyond them.
+/// The local replicas of a group. The builder adds the first `replicas`; this class starts and
+/// stops those beyond them.
 class group::replica_set {
  public:
   replica_set(group& of, const pool_setup& options)

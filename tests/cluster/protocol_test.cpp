@@ -35,7 +35,8 @@ TEST_CASE("a running node keeps serving when a peer returns with another protoco
   }
 }
 
-TEST_CASE("a rolling update to another protocol halts at its first node, until the others stop") {
+TEST_CASE("a rolling update to another protocol halts at its first node, until the others stop" *
+          doctest::test_suite("real_time")) {
   local::cluster nodes{3};
   REQUIRE(nodes.all_up());
   const auto restart_with_next_protocol = [&nodes](std::size_t i) {

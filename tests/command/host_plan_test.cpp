@@ -178,6 +178,7 @@ TEST_CASE_FIXTURE(planned_restart, "a group may be dropped, unless a node that s
 
 TEST_CASE("a node hosts a keyed group without active actors if it says so") {
   node_groups node{.name = "a", .report = {.groups = {{.path = "/shop/stock"}}}};
+  node.report.groups[0].is_hosted = false;
   CHECK(paths_hosted_by(node).empty());
   node.report.groups[0].is_hosted = true;
   node.report.groups[0].role = "data";

@@ -11,7 +11,8 @@ using namespace coppice::command;
 
 TEST_CASE("a node's missing children stand below its line") {
   const auto members = [](const std::string& more) {
-    return R"({"node":"alpha","ready":true,"reasons":[],"incarnation":"9f31","up_ms":5,"actors":1,)"
+    return R"({"node":"alpha","protocol":2,)"
+           R"("ready":true,"reasons":[],"incarnation":"9f31","up_ms":5,"actors":1,)"
            R"("restarts":2,"dead_letters":3,"members":[])" +
            more + '}';
   };
@@ -34,7 +35,8 @@ TEST_CASE("a change of a child that waits tells how often it has failed") {
 
 TEST_CASE("a bypassed peer is marked beside its status") {
   const auto row = read_members(
-      R"({"node":"alpha","ready":true,"reasons":[],"incarnation":"9f31","up_ms":5,"actors":1,)"
+      R"({"node":"alpha","protocol":2,)"
+      R"("ready":true,"reasons":[],"incarnation":"9f31","up_ms":5,"actors":1,)"
       R"("restarts":0,"dead_letters":0,"members":[{"name":"beta","opinion":"up","bypassed":true},)"
       R"({"name":"gamma","opinion":"up"}]})");
   REQUIRE(row);

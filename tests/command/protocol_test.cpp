@@ -15,7 +15,7 @@ namespace {
 constexpr const char* members_of_release_0_8 =
     R"({"ready":true,"reasons":[],"node":"alpha","incarnation":"9f31","up_ms":1,"actors":1,)"
     R"("restarts":0,"dead_letters":0,"cluster":"shop",)"
-    R"("members":[{"name":"alpha","opinion":"up","address":"unix:alpha"}]})";
+    R"("members":[{"name":"alpha","opinion":"up","address":"unix:/alpha"}]})";
 
 }  // namespace
 
@@ -28,7 +28,7 @@ TEST_CASE_FIXTURE(tools::folder, "a restart refuses a node of release 0.8, and d
   REQUIRE(old.start());
   cluster = file("cluster.toml",
                  "[cluster]\nname = 'shop'\n[tls]\ninsecure = true\n[[node]]\nname = 'alpha'\n"
-                 "address = 'unix:alpha'\nhttp = '" +
+                 "address = 'unix:/alpha'\nhttp = '" +
                      old.address() + "'\n");
   const std::string refusal =
       "node alpha speaks protocol 1, and this command speaks 2; stop all nodes before you start "

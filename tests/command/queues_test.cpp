@@ -12,7 +12,7 @@ using namespace coppice::command;
 TEST_CASE("queues are shown with what waits, and what an operator has to know") {
   const auto table = queues_table(
       R"({"node":"a","queues":[{"queue":"hooks","waiting":1200,"aside":1,"in_hand":64,"dead":3,)"
-      R"("oldest_ms":61000,"per_second":2.5,"paused":true,"missing_lanes":2},{"queue":"mail",)"
+      R"("oldest_ms":61000,"per_second":2.5,"paused":true,"missing_lanes":2,"partitions":32},{"queue":"mail",)"
       R"("waiting":0,"aside":0,"in_hand":0,"dead":0,"oldest_ms":0,"per_second":0,"paused":false,)"
       R"("missing_lanes":0}]})");
   REQUIRE(table);
@@ -36,7 +36,8 @@ TEST_CASE("missing partitions of an inbox are counted against its own number") {
 TEST_CASE("a queue that no node serves is not shown as empty") {
   const auto table = queues_table(
       R"({"queues":[{"queue":"a","waiting":0,"aside":0,"in_hand":0,"dead":0,"oldest_ms":0,)"
-      R"("per_second":0,"paused":false,"missing_lanes":32,"missing_role":"reporter"}]})");
+      R"("per_second":0,"paused":false,"missing_lanes":32,"partitions":32,)"
+      R"("missing_role":"reporter"}]})");
   CHECK(table.value() ==
         "QUEUE  WAITING  AWAITING RETRY  IN FLIGHT  DEAD  OLDEST  EVENTS/S\n"
         "a      ?        ?               ?          ?     ?       ?\n"

@@ -58,7 +58,7 @@ struct node_with_modes : public testing::unsupported_view {
 }  // namespace
 
 TEST_CASE_FIXTURE(node_with_modes, "/api/members ends with the modes, overrides and overloads") {
-  CHECK(ask("GET", "/api/members").ends_with(R"("missing":[],"modes":[]})"));
+  CHECK(ask("GET", "/api/members").ends_with(R"("held_back":false,"modes":[]})"));
   report = {{{"007", true, "auto", "/\xff is parked", 3s}}, {{"old", "off", 9}}, {"/shop/tips"}};
   CHECK(ask("GET", "/api/members")
             .ends_with(R"("modes":[{"name":"007","on":true,"set":"auto","cause":"/)"

@@ -226,11 +226,12 @@ TEST_CASE_FIXTURE(fixture, "the tree is told as JSON or as text, whole or from a
 
 TEST_CASE_FIXTURE(fixture, "members are this node with its figures, and its opinions of others") {
   CHECK(get("/api/members") ==
-        "200 {\"ready\":true,\"reasons\":[],\"node\":\"alpha\",\"cluster\":\"shop\","
+        "200 {\"ready\":true,\"reasons\":[],\"node\":\"alpha\",\"cluster\":\"shop\",\"protocol\":2,"
         "\"incarnation\":\"00ff\",\"up_ms\":90000,\"actors\":12,\"restarts\":3,\"dead_letters\":4,"
         "\"members\":[{\"name\":\"beta\",\"address\":\"127.0.0.1:2\",\"zone\":\"east\","
         "\"roles\":[\"stock\"],\"opinion\":\"suspect\",\"why\":\"silent for \xef\xbf\xbd\","
-        "\"incarnation\":\"0a\",\"since_ms\":1200}],\"missing\":[\"/shop/bank is parked\"]}\n");
+        "\"incarnation\":\"0a\",\"since_ms\":1200}],\"missing\":[\"/shop/bank is parked\"],"
+        "\"stopping\":false,\"held_back\":false,\"modes\":[]}\n");
 }
 
 TEST_CASE_FIXTURE(fixture, "an actor is killed by its path, and it is told who did it") {

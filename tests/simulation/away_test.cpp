@@ -106,7 +106,7 @@ TEST_CASE("what all nodes need is away for a while: none ends, each ask does, an
     }
     CHECK_FALSE(s.trees[0]->missing().empty());
     s.there = true;
-    s.run.advance(retry_options{}.most);
+    s.run.advance(retry_options{}.max_delay);
     CHECK(s.served() < 12 * static_cast<std::size_t>(time.count()));
     for (const auto& tree : s.trees) {
       CHECK_FALSE(tree->ended());

@@ -53,7 +53,7 @@ class driver : public Base {
 
 class tree_driver : public actor<locate, nudge> {
  public:
-  tree_driver(machines* all, std::size_t node, backoff retries = no_backoff) {
+  tree_driver(machines* all, std::size_t node, retry_options retries = no_backoff) {
     spawn_subtree(*this, "healthy", [](children&) {}).value();
     device_ = spawn_subtree(*this, "device", [&](children& tree) {
                 return tree.add<driver<actor<locate, nudge>>>(

@@ -274,5 +274,5 @@ TEST_CASE("max_copies is refused where it cannot work") {
             .find("choose 4 (`replicas`) to 1000") != std::string::npos);
   CHECK(failure_of([](children& top) {
           top.keyed<server>({.id = "p", .max_replicas = 4}, nullptr);
-        }).find("`max_copies`") != std::string::npos);
+        }).find("`max_replicas`") != std::string::npos);
 }

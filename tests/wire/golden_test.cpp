@@ -235,7 +235,7 @@ TEST_CASE("a caller's deadline and a delegated refusal have the bytes of protoco
   auto& here = s.alpha.run.system();
   const ref<take> inner = here.spawn<caller>({.id = "b"}, s.alpha.at<take>("beta:/forwarder"), 1s);
   s.alpha.run.send(here.spawn<caller>({.id = "a"}, inner, 100ms), take{1});
-  lines said{"- appended in 0.8"};
+  lines said{"- appended fields"};
   for (int round = 0; round < 2; ++round) {
     s.alpha.run.run_until_idle();
     said.push_back(play::describe("alpha", s.alpha.out->messages.at(0)));

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/actors/codec/codec.hpp>
-#include <coppice/runtime/base/protocol_private.hpp>
+#include <coppice/runtime/base/protocol.hpp>
 #include <coppice/runtime/base/unique_fd_private.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 

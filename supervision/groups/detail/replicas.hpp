@@ -108,8 +108,8 @@ struct with_more {
 
 using replica_maker = std::function<child_maker()>;
 struct pool_setup {
-  group_options spec;  ///< with `copies` and `max_copies` as they apply to this node
-  replica_maker make_replica;  ///< for those beyond `copies`
+  group_options spec;  ///< with `replicas` and `max_replicas` as they apply to this node
+  replica_maker make_replica;  ///< for those beyond `replicas`
 };
 
 class group final : public supervisor {
