@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// A pool with `max_copies` gets half of its initial capacity, and then a multiple of it.
+// A pool with `max_replicas` gets half of its initial capacity, and then a multiple of it.
 #include "coppice_pool_rows.hpp"
 
 #include "coppice_load.hpp"

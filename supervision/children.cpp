@@ -285,7 +285,7 @@ detail::cell* children::add_group(const detail::actor_type& type, const group_op
   constexpr const detail::factory_type& made_by =
       detail::factory_type_of<detail::group, detail::supervisor_place, builder, detail::pool_setup>;
   const auto below = book_below(spec.id, type, made_by);
-  // Without `in_hand`, requests wait in the replicas' mailboxes.
+  // Without `max_in_flight`, requests wait in the replicas' mailboxes.
   below->max_wait = spec.max_in_flight == 0 ? spec.max_wait : milliseconds{0};
   detail::pool_setup options{spec, std::move(make_extra)};
   options.spec.replicas = copies_here(spec);

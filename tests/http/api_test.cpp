@@ -303,7 +303,7 @@ TEST_CASE_FIXTURE(fixture, "a node tells its groups") {
   const std::string before =
       R"({"node":"alpha","draining":false,"left":false,"noticed_ms":[500,700],"groups":[)"
       R"({"path":"/shop/stock","copies":2,"running":1,"in_hand":3,"elsewhere":0,"waiting":4,)"
-      R"("places":[{"node":"beta","copies":2,"state":"suspect"}],"sent_again":0)";
+      R"("places":[{"node":"beta","copies":2,"state":"suspect"}],"sent_again":0,"hosted":true)";
   CHECK(ask("GET", "/api/groups").body == before + "}]}\n");
   node.all_groups.groups[0].last_asks = 5;
   CHECK(ask("GET", "/api/groups").body ==
@@ -318,7 +318,7 @@ TEST_CASE_FIXTURE(fixture, "a node's rank is the end of its group's report") {
                        "\n"));
   node.all_groups.groups = {{.path = "/app", .is_on_probation = true, .has_given_up = true}};
   CHECK(get("/api/groups")
-            .ends_with(R"(:0,"on_probation":true,"start_failed":true}]})"
+            .ends_with(R"(,"on_probation":true,"start_failed":true}]})"
                        "\n"));
 }
 

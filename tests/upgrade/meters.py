@@ -56,8 +56,10 @@ class Meters:
 
 
 def state_of(cluster: Cluster, path: str, key: str) -> str:
-    return subprocess.run([cluster.command, "state", "get", path, key], cwd=cluster.folder, text=True,
-                          timeout=DEADLINE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+    run = subprocess.run([cluster.command, "state", "get", path, key], cwd=cluster.folder, text=True,
+                         timeout=DEADLINE, capture_output=True)
+    require(run.returncode == 0, f"state get {path} {key} has failed: {run.stderr}")
+    return run.stdout
 
 
 def check_rows(cluster: Cluster, name: str, key: str, expected: list[int]) -> None:

@@ -54,7 +54,7 @@ class partitioned_consumer final : public broker_consumer {
     std::int64_t oversized = -1;  ///< the offset that was last logged as too large
   };
   using stream_ptr = std::shared_ptr<stream>;
-  /// Holds one of the queue's `in_hand` permits.
+  /// Holds one of the queue's `max_in_flight` permits.
   struct delivery {
     stream_ptr of{};  ///< null: it was withdrawn, and its reply is still to come
     offset_tracker::handle which = 0;

@@ -19,8 +19,8 @@ constexpr std::uint32_t share_of_receiver(std::uint32_t max, std::size_t used) n
   return used < shared ? static_cast<std::uint32_t>(shared - used + 1) / 2 : 1;
 }
 
-/// How many deliveries a node keeps in flight: the queue's `in_hand`, or fewer while the consumer
-/// sheds them. Pure.
+/// How many deliveries a node keeps in flight: the queue's `max_in_flight`, or fewer while the
+/// consumer sheds them. Pure.
 class delivery_window {
  public:
   explicit delivery_window(std::uint32_t max) noexcept : max_(max), size_(max) {}

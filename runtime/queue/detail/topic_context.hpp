@@ -14,7 +14,7 @@ namespace coppice::detail {
 /// What the parts of one topic share on a node. Thread-safe.
 class topic_context : public feed_context {
  public:
-  /// Queue ids, each with its `most`.
+  /// Queue ids, each with its `capacity`.
   using subscriptions = std::map<std::string, std::uint64_t>;
 
   explicit topic_context(std::string topic) : id(std::move(topic)) {}

@@ -24,7 +24,7 @@ struct internal_limits {
   /// a scan for reminders may not be due yet.
   std::uint32_t message_rows_per_scan = 100, reminder_rows_per_scan = 8;
   std::uint32_t rows_added_to_scan = 900;  ///< the most by which it grows
-  std::uint32_t early_deliveries = 60'000;  ///< whose outcomes are uncommitted, besides `in_hand`
+  std::uint32_t early_deliveries = 60'000;  ///< uncommitted outcomes, besides `max_in_flight`
   // Jobs that delete or rewrite stored data. A job may have lower limits of its own.
   std::uint32_t background_rows = 1'000;  ///< in one page
   std::int64_t background_interval_ms = 3'600'000;  ///< between two passes

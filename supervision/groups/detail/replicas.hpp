@@ -66,7 +66,7 @@ struct group_state {
   std::uint32_t waiting = 0;  ///< requests that wait for a free replica
   group_failover last{};
   std::uint64_t sent_again = 0;  ///< requests retried after a node was lost
-  std::optional<std::uint32_t> wanted{};  ///< replicas that the load needs; only with `in_hand`
+  std::optional<std::uint32_t> wanted{};  ///< replicas that the load needs; see `max_in_flight`
   bool is_singleton = false;
 };
 struct get_group_state {
