@@ -5,6 +5,7 @@ All processes stop while every kind of work waits. This build must then finish t
 """
 import contextlib
 import sys
+import time
 from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
@@ -56,8 +57,11 @@ def upgrade(store: contextlib.AbstractContextManager[Cluster], old: Build, new: 
         cluster.start(old.coppice, old.service)
         eventually(lambda: check_owners(cluster))
         work = WaitingWork.begin(cluster)
+        stopped_at = time.monotonic()
         cluster.stop()
         cluster.start(new.coppice, new.service)
+        eventually(lambda: check_owners(cluster))
+        print(f"The pause took {time.monotonic() - stopped_at:.1f} s")
         work.finish(cluster)
         cluster.stop()
 

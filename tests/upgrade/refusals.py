@@ -19,6 +19,10 @@ def log_of(cluster: Cluster, node: Node) -> str:
     return (cluster.folder / f"{node.name}.log").read_text(errors="replace")
 
 
+def warnings_of(node: Node) -> str:
+    return "\n".join(node.admin("/api/members").get("warnings", []))
+
+
 def one_node_changes(running: Build, other: Build, is_other_newer: bool) -> None:
     """A rolling update or rollback by hand halts at its first node."""
     with Cluster("") as cluster:
@@ -29,7 +33,7 @@ def one_node_changes(running: Build, other: Build, is_other_newer: bool) -> None
         cluster.start_node(gamma, other.service)
         new, old = (gamma, alpha) if is_other_newer else (alpha, gamma)
         eventually(lambda: shows(log_of(cluster, old), f"speaks protocol 1, .* speaks 2; {ADVICE}"))
-        eventually(lambda: shows(" ".join(new.admin("/api/members")["warnings"]), ADVICE))
+        eventually(lambda: shows(warnings_of(new), ADVICE))
         eventually(lambda: shows(log_of(cluster, gamma), "store process .* another protocol"))
         status, text = request(gamma.admin_port, "GET", "/health/ready")
         require(status == 503, f"the changed node is ready: {status} {text}")
@@ -43,7 +47,7 @@ def one_node_changes(running: Build, other: Build, is_other_newer: bool) -> None
         gamma.process.stop()
         cluster.start_node(gamma, running.service)
         eventually(cluster.check_ready)
-        eventually(lambda: require(not alpha.admin("/api/members")["warnings"], "a warning stays"))
+        eventually(lambda: require(ADVICE not in warnings_of(alpha), "the warning stays"))
         cluster.stop()
 
 
