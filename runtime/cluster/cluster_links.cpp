@@ -168,9 +168,11 @@ void cluster_shell::on_dial_failed(std::string_view name, bool refused, std::str
   if (!p) return;
   const time_point at = now();
   p->machine->dial_failed(refused, why, at);
-  on_no_other_protocol(*p);
   carry_out(*p);
   if (!p->machine->in_session()) {
+    if (refused) protocols_.on_stopped(p->index);
+    else protocols_.on_silence(p->index, p->entry.optional);
+    publish_protocols(*p);
     const std::string text = "node " + p->entry.name + " at " + p->entry.address +
                              " cannot be reached: " + std::string{why};
     if (!p->absent && !p->machine->is_stopping() && p->failed_dials.add(refused, why, at))
@@ -256,7 +258,8 @@ void cluster_shell::carry_out(peer& p, association_action& a) {
       p.arrivals.emplace(options_.limits);
       const bool reborn = p.met && *p.met != a.peer.incarnation;
       p.met = a.peer.incarnation;
-      on_no_other_protocol(p);
+      protocols_.on_session(p.index, a.peer.is_established);
+      publish_protocols(p);
       crashes_->on_session(p.index);
       actors_->began(*p.actors, p.session->begin(bounds), reborn);
       break;

@@ -167,7 +167,6 @@ class cluster_shell final : public wire::link_events, public wire::time_planner 
   void share_crashes(peer& p);
   void on_crash_gossip(peer& p, detail::crash_gossip news);
   void on_other_protocol(peer& p);
-  void on_no_other_protocol(peer& p);
   void publish_protocols(peer& p);
   std::string conflict_with(const peer& p) const;
   /// Dials the optional peers that are expected to run, and reports those that do.

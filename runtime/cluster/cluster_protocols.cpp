@@ -14,11 +14,6 @@ void cluster_shell::on_other_protocol(peer& p) {
   actors_->unreachable(*p.actors, conflict_with(p));
 }
 
-void cluster_shell::on_no_other_protocol(peer& p) {
-  protocols_.on_no_conflict(p.index);
-  publish_protocols(p);
-}
-
 void cluster_shell::publish_protocols(peer& p) {
   p.has_other_protocol = protocols_.has_conflict(p.index);
   hosts_->give_way(protocols_.must_give_way());

@@ -97,11 +97,12 @@ cluster_shell::cluster_shell(system& home, cluster_options options,
   actors_.emplace(home, directory_, std::move(exchange));
   for (const auto& p : peers_) {
     p->actors = actors_->peer(p->entry.name);
+    const auto arrived = [q = p.get()] {
+      return q->arrivals ? q->arrivals->counts() : wire::received{};
+    };
     p->machine.emplace(me, p->entry.name, options_.limits,
-                       wire::association::ports{options_.random, [q = p.get()] {
-                                                  return q->arrivals ? q->arrivals->counts()
-                                                                     : wire::received{};
-                                                }});
+                       wire::association::ports{options_.random, arrived,
+                                                [this] { return protocols_.is_established(); }});
   }
   names.push_back(options_.node);
   reception_.emplace(me, names, options_.limits);

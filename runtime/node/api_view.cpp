@@ -170,8 +170,8 @@ http::health_report api_view::readiness() const {
   if (!of_.stopping.load() && cluster_shell_access::of(*of_.nodes).hosts().draining())
     h.reasons.emplace_back("the node is drained: run `coppice undrain` to resume");
   if (cluster_shell_access::of(*of_.nodes).hosts().gives_way())
-    h.reasons.push_back(std::string{"the node serves no group, because running nodes speak another "
-                                    "protocol; "} +
+    h.reasons.push_back(std::string{"the node runs no keyed actor, singleton or queue, because "
+                                    "running nodes speak another protocol; "} +
                         detail::full_stop_advice);
   for (std::string& why : of_.log.unready()) h.reasons.push_back(std::move(why));
   if (of_.tree_now())

@@ -277,6 +277,7 @@ void association::on_hello(accepted from, std::span<const std::byte> payload, ti
   w.session = from.session;
   w.has = from.told;
   w.message_bytes = limits_.message_bytes;
+  w.is_established = uses_.is_established();
   say(from.link, write(w));
   accepted_.push_back(std::move(from));
 }
@@ -292,7 +293,9 @@ void association::on_ready(const accepted& from, std::span<const std::byte> payl
   } else if (knows(from.peer.incarnation) && number_ > from.session) {
     close(from.link, "its session ended during the handshake");
   } else {
-    attach(from.link, from.peer, from.session, from.by_peer, from.told, now);
+    peer_facts peer = from.peer;
+    peer.is_established = said->is_established;
+    attach(from.link, peer, from.session, from.by_peer, from.told, now);
   }
 }
 
@@ -313,7 +316,7 @@ void association::on_welcome(std::span<const std::byte> payload, time_point now)
   const dialled from = std::exchange(dialled_, {});
   const bool told = from.to == said->incarnation && from.session == said->session;
   if (attach(from.link, facts(*said), said->session, said->has, told ? from.told : received{}, now))
-    say(from.link, write(ready{said->session}), true);
+    say(from.link, write(ready{said->session, uses_.is_established()}), true);
 }
 
 void association::on_refuse(std::span<const std::byte> payload, time_point now) {
@@ -520,7 +523,8 @@ peer_facts association::facts(const welcome& said) const {
   return {.node = said.from,
           .incarnation = said.incarnation,
           .digest = said.digest,
-          .message_bytes = said.message_bytes};
+          .message_bytes = said.message_bytes,
+          .is_established = said.is_established};
 }
 
 }  // namespace coppice::wire

@@ -36,6 +36,7 @@ struct peer_facts {
   incarnation_id incarnation{};
   std::uint64_t digest = 0;
   std::uint64_t message_bytes = 0;  ///< the longest message that it takes; 0: it does not say
+  bool is_established = false;  ///< see `protocol_conflicts`
 };
 
 /// One thing to do, at once and in the order given.
@@ -102,6 +103,8 @@ class association {
     std::function<std::uint64_t()> random;
     /// The counts of the present session's arrivals, told in handshakes.
     std::function<received()> arrived;
+    /// Told in handshakes; see `protocol_conflicts`.
+    std::function<bool()> is_established = [] { return false; };
   };
 
   association(identity me, std::string peer, const limits& bounds, ports uses);

@@ -58,8 +58,7 @@ struct identity {
 
 // ---- payloads: aggregates in the codec's form, so that fields may be appended ------------------
 
-/// The fields up to `to` are the same in every protocol, so that any two nodes can refuse each
-/// other.
+/// The same in every protocol, so that any two nodes can refuse each other.
 struct hello {
   std::uint32_t newest = 0;  ///< both are the dialler's protocol; protocol 1 reads them as a range
   std::uint32_t oldest = 0;
@@ -84,10 +83,12 @@ struct welcome {
   std::uint64_t session = 0;  ///< the number that both go on with
   received has{};
   std::uint64_t message_bytes = 0;
+  bool is_established = false;  ///< see `protocol_conflicts`
 };
 
 struct ready {
   std::uint64_t session = 0;
+  bool is_established = false;
 };
 
 enum class refusal : std::uint8_t {

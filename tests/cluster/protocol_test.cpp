@@ -11,28 +11,54 @@
 
 using coppice::detail::protocol_conflicts;
 
-TEST_CASE("a node gives way to peers of another protocol that it meets at first contact") {
+TEST_CASE("a starting node gives way until no peer of another protocol is left") {
   protocol_conflicts node{2};
   CHECK_FALSE(node.must_give_way());
-  node.on_refusal(0);
+  node.on_stopped(0);
   node.on_refusal(1);
-  node.on_refusal(1);
-  node.on_no_conflict(0);
-  CHECK_FALSE(node.has_conflict(0));
-  CHECK(node.has_conflict(1));
   CHECK(node.must_give_way());
-  node.on_no_conflict(1);
+  SUBCASE("although the peers restart one after the other") {
+    node.on_refusal(0);
+    node.on_stopped(1);
+  }
+  SUBCASE("although a peer has the node's own protocol") { node.on_session(0, false); }
+  CHECK(node.must_give_way());
+  node.on_stopped(0);
+  node.on_stopped(1);
+  CHECK_FALSE(node.must_give_way());
+  CHECK(node.is_established());
+}
+
+TEST_CASE("a node serves while its peers are silent, and gives way when they return") {
+  for (const bool is_optional : {false, true}) {
+    protocol_conflicts node{2};
+    if (is_optional) node.on_refusal(0);
+    for (int attempt = 0; attempt < 2; ++attempt)
+      for (const std::size_t peer : {0U, 1U}) node.on_silence(peer, is_optional);
+    CHECK_FALSE(node.must_give_way());
+    node.on_refusal(0);
+    CHECK(node.must_give_way());
+  }
+}
+
+TEST_CASE("an established node keeps serving when a peer starts with another protocol") {
+  protocol_conflicts node{2};
+  node.on_session(0, false);
+  SUBCASE("the peer was connected") { node.on_session(1, false); }
+  SUBCASE("its machine was off") { node.on_silence(1, false); }
+  SUBCASE("the node has joined an established peer") {
+    node.on_refusal(1);
+    node.on_session(0, true);
+  }
+  node.on_refusal(1);
+  CHECK(node.has_conflict(1));
   CHECK_FALSE(node.must_give_way());
 }
 
-TEST_CASE("a running node keeps serving when a peer returns with another protocol") {
-  protocol_conflicts node{1};
-  node.on_no_conflict(0);
-  for (int attempt = 0; attempt < 2; ++attempt) {
-    node.on_refusal(0);
-    CHECK(node.has_conflict(0));
-    CHECK_FALSE(node.must_give_way());
-  }
+TEST_CASE("optional peers that were never seen do not keep a node from being established") {
+  protocol_conflicts node{3};
+  for (const std::size_t peer : {0U, 1U, 2U}) node.on_silence(peer, true);
+  CHECK(node.is_established());
 }
 
 TEST_CASE("a rolling update to another protocol halts at its first node, until the others stop" *
@@ -57,6 +83,14 @@ TEST_CASE("a rolling update to another protocol halts at its first node, until t
   CHECK_FALSE(gives_way(1));
   CHECK(nodes[0].logged("stop all nodes before you start the new release"));
   CHECK(nodes[0].opinion_of("gamma") != coppice::opinion::up);
+
+  // A node of the running protocol can still be restarted.
+  nodes.nodes[0].reset();
+  nodes.nodes[0] = nodes.make(0);
+  REQUIRE(nodes[0].shell().start());
+  REQUIRE(local::eventually(
+      [&] { return conflicts(0) == 1 && nodes[0].opinion_of("beta") == coppice::opinion::up; }));
+  CHECK_FALSE(gives_way(0));
 
   nodes.nodes[0].reset();
   REQUIRE(local::eventually([&] { return conflicts(2) == 1; }));
