@@ -953,4 +953,21 @@ struct present {
 };
 void mistakes(children& c) { c.add<registry<present>>("people"); }
 
+#elif CASE == 107
+// expect: `may_be_old` has no effect; rename it to `allow_stale_read`
+struct visits {
+  int count = 0;
+};
+struct peek {
+  static constexpr std::string_view name = "peek";
+  std::string page;
+  static constexpr auto key = &peek::page;
+  static constexpr bool may_be_old = true;
+  using reply = visits;
+};
+struct page_counter : durable<visits, peek> {
+  visits on(const peek&) { return state(); }
+};
+void mistake(children& c) { c.keyed<page_counter>("pages"); }
+
 #endif

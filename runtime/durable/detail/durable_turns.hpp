@@ -27,6 +27,10 @@ namespace detail {
 /// `static constexpr bool allow_stale_read = true;`.
 template <class E>
 consteval bool allows_stale_read() {
+  static_assert(
+      !requires {
+        { &E::may_be_old } -> std::same_as<const bool*>;
+      }, "coppice: `may_be_old` has no effect; rename it to `allow_stale_read`");
   return requires {
     { &E::allow_stale_read } -> std::same_as<const bool*>;
     requires std::bool_constant<E::allow_stale_read>::value;
