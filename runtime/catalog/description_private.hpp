@@ -48,6 +48,8 @@ inline constexpr const char* describe_variable = "COPPICE_DESCRIBE_BUILD_IN";
 inline constexpr const char* description_file = "description";
 /// Beside it, with `protocol_version` as a decimal number. The report's format depends on that.
 inline constexpr const char* protocol_file = "protocol";
+/// The command's own protocol. A command that does not set it speaks protocol 1.
+inline constexpr const char* command_protocol_variable = "COPPICE_COMMAND_PROTOCOL";
 
 /// What the builders of this actor system have added so far.
 build_description describe_build(core& home);

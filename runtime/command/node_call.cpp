@@ -2,6 +2,7 @@
 #include <coppice/runtime/command/node_call.hpp>
 
 #include <coppice/actors/detail/clipped.hpp>
+#include <coppice/runtime/base/protocol.hpp>
 #include <coppice/runtime/http/client_session_private.hpp>
 
 #include <optional>
@@ -34,9 +35,11 @@ result<http::response> node_call::checked(const sender& send) const {
   if (name) return send(session);
   // Callers would take a success or a 404 for the outcome of their own request.
   if (answer->status >= 400 && answer->status != 404) return answer;
-  return error{errc::failed, address +
-                                 ": the response is not from a Coppice node, because it names no "
-                                 "cluster; check the node's `http` address"};
+  return error{errc::failed,
+               address +
+                   ": the response is not from a Coppice node, because it names no "
+                   "cluster; check the node's `http` address. If it runs release 0.6 or earlier, " +
+                   detail::full_stop_advice};
 }
 
 result<http::response> node_call::get() const {

@@ -79,7 +79,7 @@ bool connection::accept_header() {
   chunked_ = head.is_1_1();
   const std::size_t codings = head.count(bhttp::field::transfer_encoding);
   if (codings == 0) return true;
-  const std::string last = in_small_letters(head.last(bhttp::field::transfer_encoding));
+  const std::string last = detail::in_small_letters(head.last(bhttp::field::transfer_encoding));
   const bool framed = chunked_ && reader_.is_chunked() && last.ends_with("chunked");
   if (framed && last == "chunked" && codings == 1) return true;
   refuse(framed ? 501 : 400, "unsupported Transfer-Encoding",
@@ -129,7 +129,7 @@ void connection::continue_reading() {
   // RFC 9110, 10.1.1: the expectation is ignored in an HTTP/1.0 request.
   if (continued_ || !reader_.has_head() || !reader_.head().is_1_1()) return;
   continued_ = true;
-  if (in_small_letters(reader_.head().first(bhttp::field::expect)) == "100-continue")
+  if (detail::in_small_letters(reader_.head().first(bhttp::field::expect)) == "100-continue")
     socket_->output() += "HTTP/1.1 100 Continue\r\n\r\n";
 }
 

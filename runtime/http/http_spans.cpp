@@ -58,8 +58,9 @@ void trace_fetch(fetch& outgoing) {
   note_method(x, outgoing.method);
   x.annotate("server.address", server_address_in(outgoing.url));
   const auto has = [&outgoing](std::string_view header) {
-    return std::any_of(outgoing.headers.begin(), outgoing.headers.end(),
-                       [header](const auto& h) { return in_small_letters(h.first) == header; });
+    return std::any_of(outgoing.headers.begin(), outgoing.headers.end(), [header](const auto& h) {
+      return detail::in_small_letters(h.first) == header;
+    });
   };
   if (has("traceparent")) return;
   outgoing.headers.emplace_back("traceparent", std::move(value));

@@ -71,7 +71,7 @@ void append_description(std::string& head, const response& answer, std::time_t n
   by_default("X-Content-Type-Options", "nosniff");
   by_default("Date", cached_date(now));
   for (auto h = headers.begin(); h != headers.end(); ++h) {
-    const std::string name = in_small_letters(h->first);
+    const std::string name = detail::in_small_letters(h->first);
     const bool replaced = is_singleton_header(name) && occurs(name.c_str(), h + 1);
     if (is_token(name) && !is_framing_header(name) && !replaced)
       append_header(head, h->first, h->second);
@@ -115,7 +115,7 @@ bool is_authority(std::string_view text) {
 }
 
 std::optional<absolute_target> split_absolute_target(std::string_view text) {
-  const std::string start = in_small_letters(text.substr(0, 8));
+  const std::string start = detail::in_small_letters(text.substr(0, 8));
   if (!start.starts_with("http://") && start != "https://") return std::nullopt;
   text.remove_prefix(text.find('/') + 2);
   const std::string_view authority = text.substr(0, text.find_first_of("/?"));

@@ -25,10 +25,10 @@ std::string without_default_port(std::string_view origin) {
 bool is_own_origin(const std::string& origin, const request& asked) {
   const bool is_https =
       asked.is_encrypted ||
-      in_small_letters(header_in(asked, "x-forwarded-proto")).starts_with("https");
+      detail::in_small_letters(header_in(asked, "x-forwarded-proto")).starts_with("https");
   const std::string scheme = is_https ? "https" : origin.substr(0, origin.find("://"));
   return without_default_port(origin) ==
-         without_default_port(scheme + "://" + in_small_letters(header_in(asked, "host")));
+         without_default_port(scheme + "://" + detail::in_small_letters(header_in(asked, "host")));
 }
 
 bool is_temporary_error(const response& sent) { return sent.status >= 503; }
@@ -36,7 +36,7 @@ bool is_temporary_error(const response& sent) { return sent.status >= 503; }
 void share_with(const std::string& origin, response& shared) {
   // A browser refuses a response that has this header twice.
   const auto names_origin = [](const auto& header) {
-    return in_small_letters(header.first) == "access-control-allow-origin";
+    return detail::in_small_letters(header.first) == "access-control-allow-origin";
   };
   if (std::ranges::any_of(shared.headers, names_origin)) return;
   shared.headers.insert(shared.headers.end(),
@@ -55,7 +55,7 @@ origin_policy::origin_policy(const std::vector<std::string>& allowed) {
 std::string origin_policy::why_invalid(const std::string& origin) {
   const std::size_t at = origin.find("://");
   if (at != std::string::npos && origin.find_first_of("/*", at + 3) == std::string::npos &&
-      origin == in_small_letters(origin))
+      origin == detail::in_small_letters(origin))
     return {};
   return "origin '" + origin +
          "' must be written like https://app.example.com, in small letters and without a path";
@@ -74,7 +74,7 @@ bool origin_policy::trusts(const request& asked) const {
   // Under `Referrer-Policy: no-referrer`, a form hides its origin even from its own service (Fetch
   // standard, "append a request Origin header"). No page can set a header that begins with `Sec-`.
   if (origin == "null") return header_in(asked, "sec-fetch-site") == "same-origin";
-  return origin.empty() || allows(origin) || is_own_origin(in_small_letters(origin), asked);
+  return origin.empty() || allows(origin) || is_own_origin(detail::in_small_letters(origin), asked);
 }
 
 response origin_policy::preflight(const detail::request_traits& asked, std::string methods) {

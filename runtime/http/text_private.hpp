@@ -14,8 +14,6 @@ bool is_utf8(std::string_view text);
 /// anything, and JSON has to be UTF-8.
 std::string to_utf8(std::string_view text);
 
-using detail::in_small_letters;
-
 /// The JSON object with which everything is refused.
 std::string error_body(std::string_view error, std::string_view hint);
 

@@ -3,6 +3,7 @@
 #include <coppice/runtime/base/exit_codes_private.hpp>
 #include <coppice/runtime/base/protocol.hpp>
 #include <coppice/runtime/catalog/description_private.hpp>
+#include <coppice/runtime/config/settings_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
@@ -37,6 +38,17 @@ std::vector<detail::declared_group> run_all_builders(children& top,
       group.path.replace(0, prefix.size() + digits, nested.at(i).path);
     }
   return groups;
+}
+
+/// A command of protocol 1 compares no protocols, but refuses a program with a settings error.
+void report_protocol(const std::string& directory) {
+  std::ofstream{std::filesystem::path{directory} / detail::protocol_file}
+      << detail::protocol_version;
+  if (::secure_getenv(detail::command_protocol_variable)) return;
+  detail::settings_report settings = detail::read_settings_report(directory);
+  settings.errors.insert(detail::protocol_difference("this command", 1, "the new program") +
+                         "; the cluster file is not at fault: " + detail::full_stop_advice);
+  detail::write_settings_report(settings, directory);
 }
 
 }  // namespace
@@ -75,8 +87,7 @@ void node::implementation::describe_and_exit() {
         } catch (const std::exception& e) {
           report.failure = e.what();
         }
-        std::ofstream{std::filesystem::path{described_in} / detail::protocol_file}
-            << detail::protocol_version;
+        report_protocol(described_in);
         std::ofstream file{std::filesystem::path{described_in} / detail::description_file,
                            std::ios::binary};
         std::_Exit(file << detail::encode_report(report) << std::flush ? 0 : exit_failed);

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/testing/probe.hpp>
 #include <coppice/runtime/catalog/record_editor_private.hpp>
+#include <coppice/runtime/durable/commit.hpp>
 #include <coppice/runtime/durable/index.hpp>
 #include <coppice/runtime/durable/journal.hpp>
 #include <coppice/runtime/durable/table.hpp>

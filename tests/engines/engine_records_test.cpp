@@ -116,7 +116,7 @@ TEST_CASE("PostgreSQL expires tombstones, and no other value that starts with by
 
 TEST_CASE("etcd's number is read if text follows it, as releases 0.5 to 0.8 have stored it") {
   const servers::etcd one{1};
-  const server_options to = options_of(one);
+  server_options to = options_of(one);
   const std::uint64_t stored = opened(to)->take_number().value() + 1'000'000'000'000;
   one.etcdctl("put shop/number '" + std::to_string(stored) + " 5f3a'");
   const std::uint64_t next = opened(to)->take_number().value();

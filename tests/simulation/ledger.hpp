@@ -6,6 +6,7 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/durable/commit.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 #include <coppice/runtime/testing/memory_store.hpp>

@@ -7,11 +7,12 @@ import contextlib
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
 from builds import Build, installed_builds
-from cluster import Cluster, eventually, run_scenarios
+from cluster import Cluster, Process, eventually, run_scenarios
 from ledger import check_owners
 from ports import consecutive_ports
 from shard_servers import postgresql_servers, store_table
@@ -34,10 +35,6 @@ class OnServers(Cluster):
         for number, member in enumerate(self.members, 1):
             member.start(coppice, "store", "serve", "--member", str(number))
 
-    def stop(self, *_: object) -> None:
-        for process in [node.process for node in self.nodes] + self.members:
-            process.stop()
-
 
 @contextlib.contextmanager
 def on_postgresql(shards: int, work: Path) -> Iterator[Cluster]:
@@ -52,18 +49,26 @@ def on_replicated_store() -> Cluster:
     return cluster
 
 
+def stop_everything(cluster: Cluster) -> None:
+    """Stops all nodes at the same time, and then the processes of the store."""
+    nodes = [node.process for node in cluster.nodes]
+    for processes in nodes, [each for each in cluster.processes if each.child and each not in nodes]:
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(Process.stop, processes))
+
+
 def upgrade(store: contextlib.AbstractContextManager[Cluster], old: Build, new: Build) -> None:
     with store as cluster:
         cluster.start(old.coppice, old.service)
         eventually(lambda: check_owners(cluster))
         work = WaitingWork.begin(cluster)
+        stop_everything(cluster)
         stopped_at = time.monotonic()
-        cluster.stop()
         cluster.start(new.coppice, new.service)
         eventually(lambda: check_owners(cluster))
-        print(f"The pause took {time.monotonic() - stopped_at:.1f} s")
+        print(f"The start took {time.monotonic() - stopped_at:.1f} s")
         work.finish(cluster)
-        cluster.stop()
+        stop_everything(cluster)
 
 
 def main(work: str, scenario: str | None = None) -> int:

@@ -3,7 +3,9 @@
 
 Each must be refused with a message that says what to do, and the running service must not suffer.
 """
+import os
 import shutil
+import signal
 import sys
 from pathlib import Path
 
@@ -38,7 +40,7 @@ def one_node_changes(running: Build, other: Build, is_other_newer: bool) -> None
         status, text = request(gamma.admin_port, "GET", "/health/ready")
         require(status == 503, f"the changed node is ready: {status} {text}")
         if is_other_newer:
-            shows(text, "serves no group", ADVICE)
+            shows(text, "runs no keyed actor", ADVICE)
 
         ledger = Ledger()
         for i in range(KEYS):
@@ -70,7 +72,9 @@ def restart_is_refused(running: Build, command: Path, program: Path, *patterns: 
             shows(launched.coppice("scale", "node", "3", code=1), *patterns)
         require([launched.pid_of(f"node-{n}") for n in range(2)] == before, "a node was restarted")
         launched.command = running.coppice
-        launched.check_healthy()
+        os.kill(before[0], signal.SIGKILL)  # it must return with the build that it ran
+        eventually(lambda: require(launched.pid_of("node-0") != before[0], "node-0 is not restarted"))
+        eventually(launched.check_healthy)
 
 
 def main(work: str, scenario: str | None = None) -> int:
@@ -80,6 +84,8 @@ def main(work: str, scenario: str | None = None) -> int:
         "older-node": lambda: one_node_changes(new, old, is_other_newer=False),
         "older-up": lambda: restart_is_refused(
             old, new.coppice, new.service, "speaks protocol 1, and this command speaks 2"),
+        "older-command": lambda: restart_is_refused(
+            old, old.coppice, new.service, "the new program speaks 2", ADVICE),
         "older-program": lambda: restart_is_refused(
             new, new.coppice, old.service, "service speaks protocol 1", ADVICE),
     }, scenario)

@@ -213,9 +213,17 @@ std::set<std::string> build_check::rollback_obstacles(const std::vector<std::str
   const detail::catalog_report now = read_stored_schemas(config_, up_, up_.survey().rows, scans_);
   if (!now.failure.empty()) return found_.prevents_rollback;
   std::set<std::string> all;
-  for (const std::string& node : nodes)
-    if (previous_.contains(node))
+  for (const std::string& node : nodes) {
+    if (previous_.contains(node)) {
       all.merge(newly_unreadable(plan_.stored, now.stored, previous_.at(node)));
+      continue;
+    }
+    // The node has not described its build, which is presumably that of a peer.
+    for (const detail::build_description& build : plan_.running)
+      all.merge(newly_unreadable(plan_.stored, now.stored, build));
+    if (plan_.running.empty())
+      all.insert(found_.prevents_rollback.begin(), found_.prevents_rollback.end());
+  }
   return all;
 }
 

@@ -128,8 +128,9 @@ result<detail::build_description> describe_program(const up_context& context,
   const std::string& folder =
       std::filesystem::exists(process->folder, ignored) ? process->folder : context.directory;
   std::string line = "cd " + shell_word(folder) + " && unset NOTIFY_SOCKET && export " +
-                     detail::describe_variable + '=' + shell_word(scratch.path) + " && exec " +
-                     shell_word(file);
+                     detail::describe_variable + '=' + shell_word(scratch.path) + ' ' +
+                     detail::command_protocol_variable + '=' +
+                     std::to_string(detail::protocol_version) + " && exec " + shell_word(file);
   for (const std::string& argument : process->arguments) line += ' ' + shell_word(argument);
   std::string output;
   const std::string failure =

@@ -56,7 +56,7 @@ class restart_command {
       : config_(config), path_(config_path), to_(to), up_(config, config_path) {}
 
   /// Makes every check that is possible before a node is touched.
-  result<void> prepare(const std::vector<std::string>& names, bool accept_outage);
+  result<void> prepare(const restart_request& request);
   int check_and_run(const restart_request& request);
 
  private:
@@ -85,12 +85,17 @@ class restart_command {
   std::vector<std::string> unmanaged_;  ///< added nodes that this command cannot start
 };
 
-result<void> restart_command::prepare(const std::vector<std::string>& names, bool accept_outage) {
+result<void> restart_command::prepare(const restart_request& request) {
+  const std::vector<std::string>& names = request.names;
+  const bool accept_outage =
+      request.accepts_outage || (request.only_checks && config_.nodes.size() == 1);
   if (const auto nodes = chosen(config_, names); !nodes) return nodes.error();
   const cluster_survey survey = up_.survey();
   before_ = survey.rows;
-  if (auto same = check_protocols(before_); !same) return same;
-  if (auto same = up_.check_protocol(); !same) return same;
+  auto same = check_protocols(before_);
+  if (same) same = up_.check_protocol();
+  if (!same && !request.only_checks) pin_builds();
+  if (!same) return same;
   for (std::size_t i = 0; i < before_.size(); ++i)
     if (const auto call = reach(config_, config_.nodes[i], "/"); !call && !before_[i].is_skipped())
       return error{errc::failed, before_[i].name + ": " + sentence(call.error())};
@@ -269,10 +274,7 @@ int restart(const cluster_config& config, const std::string& config_path,
             const restart_request& request, const terminal& to) {
   if (!request.program.empty()) return check_program(config, config_path, request, to);
   restart_command command{config, config_path, to};
-  if (const auto prepared =
-          command.prepare(request.names, request.accepts_outage ||
-                                             (request.only_checks && config.nodes.size() == 1));
-      !prepared) {
+  if (const auto prepared = command.prepare(request); !prepared) {
     to.err << sentence(prepared.error()) << "\nNo node was touched.\n";
     return prepared.error().code() == errc::invalid ? exit_usage : exit_failed;
   }

@@ -41,7 +41,8 @@ class curl_address {
 /// True within one origin, and for an upgrade from http to https on a host's default ports.
 bool keeps_credentials(const curl_address& from, const curl_address& to) {
   const std::string port = to.get(CURLUPART_PORT);
-  return in_small_letters(from.get(CURLUPART_HOST)) == in_small_letters(to.get(CURLUPART_HOST)) &&
+  return detail::in_small_letters(from.get(CURLUPART_HOST)) ==
+             detail::in_small_letters(to.get(CURLUPART_HOST)) &&
          from.get(CURLUPART_PORT) == port &&
          (from.encrypted() == to.encrypted() || (to.encrypted() && port.empty()));
 }
@@ -81,7 +82,7 @@ result<fetch> redirected(fetch sent, unsigned status, const std::string& locatio
 
   const bool trusted = keeps_credentials(from, to);
   std::erase_if(sent.headers, [&](const auto& header) {
-    const std::string name = in_small_letters(header.first);
+    const std::string name = detail::in_small_letters(header.first);
     return (drops_body && name.starts_with("content-")) || !(trusted || may_cross_origins(name));
   });
   if (trusted && from.has_credentials() && !to.has_credentials())

@@ -99,7 +99,7 @@ std::size_t take_header(char* data, std::size_t, std::size_t size, void* to) {
   } else if (line.starts_with(' ') || line.starts_with('\t')) {  // RFC 9112, 5.2: a folded line
     if (!headers.empty()) headers.back().second.append(" ").append(without_whitespace(line));
   } else if (const auto colon = line.find(':'); colon != std::string_view::npos) {
-    headers.emplace_back(in_small_letters(line.substr(0, colon)),
+    headers.emplace_back(detail::in_small_letters(line.substr(0, colon)),
                          without_whitespace(line.substr(colon + 1)));
   } else if (without_whitespace(line).empty()) {
     end_header(t);
@@ -153,7 +153,8 @@ std::string validation_error(const fetch& f) {
   if (!is_token(f.method))
     return "the method \"" + shortened(f.method) + "\" is invalid: use a method such as GET";
   if (breaks_line(f.url)) return "the URL has a line break or a zero byte: percent-encode it";
-  const std::string scheme = in_small_letters(std::string_view{f.url}.substr(0, f.url.find(':')));
+  const std::string scheme =
+      detail::in_small_letters(std::string_view{f.url}.substr(0, f.url.find(':')));
   if (scheme != "http" && scheme != "https")
     return "the URL \"" + redacted_url(f.url) + "\" begins neither with http:// nor https://";
   for (const auto& [name, value] : f.headers) {
@@ -161,7 +162,7 @@ std::string validation_error(const fetch& f) {
       return "invalid header name \"" + shortened(name) + "\": use letters, digits and -";
     if (breaks_line(value))
       return "the header " + name + " has a line break or a zero byte: encode its value";
-    const std::string known = in_small_letters(name);
+    const std::string known = detail::in_small_letters(name);
     if (known == "content-length" || known == "transfer-encoding")
       return "the header " + name + " is derived from the body: leave it out";
   }
@@ -171,7 +172,7 @@ std::string validation_error(const fetch& f) {
 std::string host_of(std::string_view url) {
   const auto begin = url.find("//");
   const auto end = begin == std::string_view::npos ? begin : url.find_first_of("/?#", begin + 2);
-  return in_small_letters(url.substr(0, end));
+  return detail::in_small_letters(url.substr(0, end));
 }
 
 void transfer::fail(errc code, std::string why, bool sent) {
@@ -215,7 +216,7 @@ void transfer::prepare(CURL* x, const client_options& options) {
   bool typed = false;
   for (const auto& [name, value] : what.headers) {
     libcurl::append(headers, value.empty() ? name + ';' : name + ": " + value);
-    typed = typed || in_small_letters(name) == "content-type";
+    typed = typed || detail::in_small_letters(name) == "content-type";
   }
   if (!typed) libcurl::append(headers, "Content-Type:");  // libcurl would default to a form's type
   set(CURLOPT_HTTPHEADER, headers.get());

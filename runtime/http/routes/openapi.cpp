@@ -53,14 +53,15 @@ class openapi_writer {
     const auto& [path, names] =
         spellings_.try_emplace(shape, route.pattern, bound.parameters).first->second;
     object operation = with_member(
-        "operationId",
-        unique_name(operation_ids_, in_small_letters(route.method) + '_' + identifier_in(path))
-            .c_str());
+        "operationId", unique_name(operation_ids_, detail::in_small_letters(route.method) + '_' +
+                                                       identifier_in(path))
+                           .c_str());
     add_inputs(operation, route, bound, names);
     operation["responses"] = responses(route);
     if (bound.is_authenticated) add_security(operation, route, bound);
-    paths_.emplace(path, object{}).first->value().as_object()[in_small_letters(route.method)] =
-        std::move(operation);
+    paths_.emplace(path, object{})
+        .first->value()
+        .as_object()[detail::in_small_letters(route.method)] = std::move(operation);
   }
 
   std::string finish(const std::string& title) const {

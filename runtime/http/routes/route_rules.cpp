@@ -121,7 +121,7 @@ std::string why_misleading(const detail::route& route, const route_binding& boun
 
 std::optional<response> handshake_refusal(const request& asked) {
   const auto mentions = [&asked](const char* header, const char* word) {
-    return in_small_letters(header_in(asked, header)).find(word) != std::string::npos;
+    return detail::in_small_letters(header_in(asked, header)).find(word) != std::string::npos;
   };
   if (!mentions("upgrade", "websocket") || !mentions("connection", "upgrade") ||
       header_in(asked, "sec-websocket-version") != "13") {

@@ -3,6 +3,7 @@
 
 #include "collections.hpp"
 
+#include <coppice/runtime/durable/commit.hpp>
 #include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/reminder.hpp>
 
