@@ -222,7 +222,8 @@ TEST_CASE("the state that `up` publishes keeps its format") {
   CHECK(read_up_state(golden) == state);
   CHECK(!read_up_state(golden.substr(0, 100)));
   CHECK(!read_up_state("{}"));
-  const std::string of_release_0_8 = golden.substr(0, golden.rfind(",\"protocol")) + '}';
+  const std::string field = R"("protocol":2,)";
+  const std::string of_release_0_8 = std::string{golden}.erase(golden.find(field), field.size());
   CHECK(read_up_state(of_release_0_8).value_or(state).protocol == 1);
 }
 

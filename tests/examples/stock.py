@@ -145,12 +145,10 @@ def full_stops() -> None:
 
         cluster.coppice("store", "backup", "all.db")
         cluster.up.stop()
-        if OPTIONS.store == "etcd":
-            config = cluster.folder / "cluster.toml"
-            config.write_text(config.read_text().replace("retired = true", "retired = false"))
-        else:
+        restores = OPTIONS.store != "etcd"  # a restore into etcd needs an empty prefix
+        if restores:
             cluster.coppice("store", "restore", "all.db")
-        require(scans_at_start(), "the index was trusted without a proof")
+        require(scans_at_start() == restores, "only a restore may cause a scan, and it must")
 
 
 sys.exit(run_scenarios({"event_sourcing": event_sourcing, "full_stops": full_stops}, OPTIONS.only))

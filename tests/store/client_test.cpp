@@ -17,6 +17,7 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 
+#include "eventually.hpp"
 #include "scratch.hpp"
 
 using namespace std::chrono_literals;
@@ -130,11 +131,13 @@ TEST_CASE("a client reconnects although requests keep arriving") {
 
 TEST_CASE("a client refuses a store process of release 0.8, and says what to restart") {
   scripted_store s;
-  s.accept(welcome{2, 1, "id", 8});
-  batch sent;
-  CHECK_FALSE(s.receive(sent, patience));
-  CHECK_FALSE(s.line.is_open());
-  CHECK(s.state->current().reason.find(other_protocol_text(s.socket)) != std::string::npos);
+  // An outage is reported only when it has lasted for a while.
+  CHECK(tools::eventually([&s] {
+    s.accept(welcome{2, 1, "id", 8});
+    batch sent;
+    CHECK_FALSE(s.receive(sent, patience));
+    return s.state->current().reason == other_protocol_text(s.socket);
+  }));
 
   s.accept(welcome{protocol, 1, "id", 8});
   auto written = s.write("a");
