@@ -41,7 +41,11 @@ class small_node final : public testing::unsupported_view {
     REQUIRE(server.start());
   }
   http::health_report health() override { return how; }
-  http::node_status status() override { return {name, "shop", "00ff00ff00", 90s, 12, 3, 4}; }
+  http::node_status status() override {
+    http::node_status now{name, "shop", "00ff00ff00", 90s, 12, 3, 4};
+    now.is_stopping = is_stopping;
+    return now;
+  }
   std::vector<http::member> members() override { return {{.name = "other", .opinion = "up"}}; }
   std::vector<http::metric> metrics() override { return {}; }
   result<tree_node> tree(const std::string& path) override {
@@ -99,11 +103,12 @@ class small_node final : public testing::unsupported_view {
   std::string killed;
   std::atomic<bool> killed_node{false};
   std::atomic<int> reports_without_peer{0};
+  std::atomic<bool> is_stopping{false};
   std::atomic<bool> drained{false};
   std::atomic<bool> loses_peer_in_drain{false};
   std::atomic<bool> is_idle{false};  ///< its keyed group has no active actor
   bool stopped = false;
-  http::api api{*this, [](const http::audit_record&) {}};
+  http::api api{*this, [](const http::audit_record&) {}, {.cluster = "shop"}};
   http::server server;
 };
 
@@ -357,7 +362,7 @@ TEST_CASE_FIXTURE(two_nodes, "a node that `up` keeps here is stopped by `up`") {
 }
 
 TEST_CASE_FIXTURE(two_nodes, "a node that is stopping is not undrained") {
-  alpha.how.reasons = {"the node is stopping"};
+  alpha.is_stopping = true;
   const auto refused = tools::coppice({"undrain", "--config", file, "alpha"});
   CHECK(refused.code == 1);
   CHECK(refused.err == "alpha: is stopping, and cannot be undrained\n");
