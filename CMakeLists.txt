@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(coppice VERSION 0.9.0 LANGUAGES CXX
         DESCRIPTION "Supervised actors on the kernel of CAF")
 

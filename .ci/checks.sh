@@ -4,13 +4,13 @@
 # takes less than 30 minutes on two cores if the parts before it in its phase have run.
 # shellcheck disable=SC2154 # installed_targets, all_seeds, ci_seeds, process_programs, other_commands
 
-release_parts=(release:{build,asan-build,package,consumers,tsan-build,debian13,faults,servers}
-  release:{asan-processes,asan,upgrade,tsan,tsan-install,debian13-demo,seeds})
+release_parts=(release:{build,asan-build,package,consumers,tsan-build,container,faults,servers}
+  release:{asan-processes,asan,upgrade,tsan,tsan-install,container-demo,seeds})
 slices=8
 long_parts=(asan:{build,suites,servers,migration} tsan:{build,suites}
   gcc:{1..8} gcc:{suites,servers,migration} headers lint tidy:{1..8} seeds smoke browser
   upgrade:{build,scenarios,examples} faults:{examples,transfers,members,reconfigure,shards} package
-  debian13 unstable arm64 caf servers13:{engines,migration} kafka-memory kubernetes fuzz
+  container unstable arm64 caf servers13:{engines,migration} kafka-memory kubernetes fuzz
   real-time:{1..5} delays failover availability:{file,postgresql,many_keys,busy_cores})
 
 parts_named() {  # parts_named PHASE[:PART]: fails if there is none
@@ -43,8 +43,8 @@ consumers() {
   need build release "${installed_targets[@]}" &&
     need tests/install/prefix.sh cmake build/release "$PWD/build/release/prefix" || return
   for mode in asan lto; do
-    start "clang_$mode" consumer_row clang++ $mode g++
-    step consumer_row g++ $mode clang++
+    start "clang_$mode" consumer_row clang++-22 $mode g++
+    step consumer_row g++ $mode clang++-22
     collect "clang_$mode"
   done
 }
@@ -97,7 +97,7 @@ compile_slice() {  # compile_slice NUMBER
 tidy_slice() {  # tidy_slice NUMBER
   configure lint &&
     sources 'actors/*.cpp' 'supervision/*.cpp' 'runtime/*.cpp' | slice "$1" |
-    xargs -P "$(nproc)" -n 1 clang-tidy --quiet -p build/lint
+    xargs -P "$(nproc)" -n 1 clang-tidy-22 --quiet -p build/lint
 }
 
 # The test engines.release_test checks the servers' versions, so it must not be skipped.
@@ -198,10 +198,10 @@ run_part() {
       ;;
     release:tsan) in_memory threaded_under_tsan ;;
     release:tsan-install) in_memory step calmly tests/tsan/installed.sh ;;
-    release:debian13) step tests/systems/container.sh ./dev test ;;
-    release:debian13-demo) step tests/systems/container.sh ./dev demo ;;
-    debian13) step tests/systems/container.sh sh -c './dev demo && ./dev test' ;;
-    unstable) step tests/systems/debian.sh sid ./dev demo ;;
+    release:container) step tests/systems/container.sh ./dev test ;;
+    release:container-demo) step tests/systems/container.sh ./dev demo ;;
+    container) step tests/systems/container.sh sh -c './dev demo && ./dev test' ;;
+    unstable) step env COPPICE_SUITE=sid tests/systems/container.sh ./dev demo ;;
     arm64) need build test coppice_command starter && step tests/systems/arm64.sh build/test ;;
     caf) other_caf ;;
     asan:build) compiles asan-full all "${server_programs[@]}" ;;
@@ -264,7 +264,7 @@ record_overlapping() {  # record_overlapping PART...
       release:build | release:asan-build) builds+=("$part") ;;
       release:package | release:consumers | release:tsan-build) compiling+=("$part") ;;
       # In the background, sudo could not ask for a password.
-      release:debian13) if [ "$(id -u)" -eq 0 ]; then compiling+=("$part"); else rest+=("$part"); fi ;;
+      release:container) if [ "$(id -u)" -eq 0 ]; then compiling+=("$part"); else rest+=("$part"); fi ;;
       release:faults | release:servers | release:asan-processes) waiting+=("$part") ;;
       *) rest+=("$part") ;;
     esac
@@ -274,7 +274,7 @@ record_overlapping() {  # record_overlapping PART...
     return
   fi
   # Now, because apt refuses to run twice at a time.
-  [[ " ${compiling[*]} " != *' release:debian13 '* ]] || need cmake/packages.sh systems
+  [[ " ${compiling[*]} " != *' release:container '* ]] || need cmake/packages.sh systems
   record_parts "${builds[@]}"
   start compiling when_idle all_pass record_parts "${compiling[@]}"
   record_parts "${waiting[@]}"

@@ -40,7 +40,7 @@ ci_phase() {  # ci_phase NAME
     asan-threads) in_memory real_time_tests asan "$not_under_asan" ;;
     tsan-build) in_memory compiles tsan concurrency_tests ;;
     tsan) in_memory suite tsan --label-regex concurrency ;;
-    # What users have: the libraries, the command, the examples. And coroutines, which g++ 12 gets wrong.
+    # What users have: the libraries, the command, the examples. And coroutines, of which g++ gets some wrong.
     gcc-build) in_memory compiles gcc "${installed_targets[@]}" examples/all test_coroutines ;;
     gcc) in_memory suite gcc --label-regex '^(compile_fail|install|coroutines)$' ;;
     seeds) has_simulator=true play_seeds "$ci_seeds" 1 ;;

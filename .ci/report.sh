@@ -46,7 +46,7 @@ count_phases() {  # count_phases NAME...
 # The CPU seconds of a compile that no change of Coppice affects. They show how fast the machine is.
 reference_compile() {
   local TIMEFORMAT='%1U %1S'
-  { time clang++ -std=c++20 -O1 -c -x c++ -o /dev/null - <<<'#include <regex>
+  { time clang++-22 -std=c++23 -O1 -c -x c++ -o /dev/null - <<<'#include <regex>
     bool matches(const char* text) { return std::regex_match(text, std::regex{text}); }'; } 2>&1 |
     awk 'END { printf "%.1f\n", $1 + $2 }'
 }

@@ -52,8 +52,8 @@ play_seeds() {  # play_seeds COUNT FIRST
 simulate() { build_simulator && play_seeds "$@"; }  # simulate COUNT FIRST
 coverage_report() {
   local folder=build/coverage
-  llvm-profdata merge -sparse "$folder"/profiles/*.profraw -o "$folder/all.profdata" &&
-    llvm-cov export -format=lcov -skip-functions -instr-profile="$folder/all.profdata" \
+  llvm-profdata-22 merge -sparse "$folder"/profiles/*.profraw -o "$folder/all.profdata" &&
+    llvm-cov-22 export -format=lcov -skip-functions -instr-profile="$folder/all.profdata" \
       "$folder/tests/simulator" >"$folder/all.lcov" &&
     tests/simulation/coverage.py "$folder/missed.txt" <"$folder/all.lcov"
 }

@@ -18,9 +18,7 @@
 ///       ...
 ///     }
 ///
-/// With clang, or g++ 13 and later, `co_await ask(...)` needs no variable. g++ 12 requires one, and
-/// a statement for each `co_await`. docs/coroutines.md lists the forms that each compiler gets
-/// wrong.
+/// `co_await ask(...)` needs no variable. docs/coroutines.md lists the forms that g++ gets wrong.
 ///
 /// A task starts when it is awaited (a handler's own: when it is returned), runs on its actor
 /// only, and is destroyed with its actor's incarnation, innermost frame first.
@@ -55,13 +53,6 @@ std::exception_ptr caught() noexcept;
 /// promise after its first suspension clang 14 takes for unused, and leaves out when it optimises.
 void own(frame& fresh, std::coroutine_handle<> coroutine, frame*& owner) noexcept;
 
-/// g++ 12 destroys the temporary aggregates of a `co_await` expression twice.
-#if defined(__clang__) || __GNUC__ >= 13
-inline constexpr bool can_await_temporaries = true;
-#else
-inline constexpr bool can_await_temporaries = false;
-#endif
-
 /// An awaiter may point to its awaitable: a temporary one lives until the end of the full
 /// expression. `await_resume` must return a value, because the result outlives that expression.
 template <class A>
@@ -79,10 +70,6 @@ struct promise_base : frame {
   auto await_transform(A&& awaited) {
     static_assert(awaitable_here<std::remove_reference_t<A>>,
                   "coppice: a task can wait for asks, tasks, pauses and room only");
-    static_assert(can_await_temporaries || std::is_lvalue_reference_v<A>,
-                  "coppice: name what you wait for: `auto asked = ask(...); auto answer = "
-                  "co_await asked;`, or compile with g++ 13 or later, or with clang (g++ 12 "
-                  "destroys temporaries of a co_await expression twice)");
     return awaited.make_awaiter();
   }
 };

@@ -54,9 +54,9 @@ build_shop() {
   if [ -e cmake/fast_debug_build.cmake ]; then
     fast=(-g -include all.hpp -Winvalid-pch -fuse-ld=lld)
     echo '#include <coppice/coppice.hpp>' >all.hpp
-    [ -e all.hpp.gch ] || g++ -std=c++20 -g $(pkg-config --cflags coppice) all.hpp -o all.hpp.gch
+    [ -e all.hpp.gch ] || g++ -std=c++23 -g $(pkg-config --cflags coppice) all.hpp -o all.hpp.gch
   fi
-  g++ -std=c++20 "${fast[@]}" examples/shop/shop.cpp -o shop $(pkg-config --cflags --libs coppice)
+  g++ -std=c++23 "${fast[@]}" examples/shop/shop.cpp -o shop $(pkg-config --cflags --libs coppice)
 }
 rebuilds() {
   local side round

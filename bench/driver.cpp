@@ -525,7 +525,7 @@ void bench::time_compiler() {
   setenv("CCACHE_DISABLE", "1", 1);
   auto source = (scratch_.path() / "only_actor.cpp").string();
   std::ofstream(source) << "#include <coppice/actors/actor.hpp>\n";
-  strings command = {BENCH_CXX, "-std=c++20", "-O2", "-c", "-o", "/dev/null"};
+  strings command = {BENCH_CXX, "-std=c++23", "-O2", "-c", "-o", "/dev/null"};
   for (const auto& folder : split(BENCH_INCLUDES, ':'))
     command.insert(command.end(), {"-I", folder});
   command.push_back(source);

@@ -1,10 +1,13 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # Finds libbacktrace and defines Libbacktrace::backtrace. Looks in Libbacktrace_ROOT first.
 #
-# Debian ships it with g++. Its header then lies among that compiler's own, which clang must not see.
+# Debian ships it with its own g++, which need not be the compiler in use. Its header then lies among
+# that compiler's own, which no other compiler must see.
 # The target therefore has no include directory, and COPPICE_BACKTRACE_HEADER is the header's path.
 
-find_library(COPPICE_BACKTRACE_LIBRARY backtrace HINTS ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES})
+file(GLOB _backtrace_of_debian /usr/lib/gcc/${CMAKE_SYSTEM_PROCESSOR}-linux-gnu/*)
+find_library(COPPICE_BACKTRACE_LIBRARY backtrace
+             HINTS ${CMAKE_CXX_IMPLICIT_LINK_DIRECTORIES} PATHS ${_backtrace_of_debian})
 get_filename_component(_backtrace_folder "${COPPICE_BACKTRACE_LIBRARY}" DIRECTORY)
 find_file(COPPICE_BACKTRACE_HEADER backtrace.h HINTS "${_backtrace_folder}/include")
 mark_as_advanced(COPPICE_BACKTRACE_LIBRARY COPPICE_BACKTRACE_HEADER)

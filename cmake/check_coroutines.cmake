@@ -3,7 +3,7 @@
 #
 # Compilers miscompile some forms of `co_await` without a warning. With this call TARGET is not linked
 # while its sources, or headers beside them, have a form that is unsafe with its compiler.
-# STRICT applies the rules of g++ 12, which are safe everywhere, whatever the compiler is.
+# STRICT applies rules that are safe with every compiler.
 # EXCLUDE names what is not checked, relative to the current source directory. Comments can exempt
 # a line or a file too: see coroutine_rules.sh.
 
@@ -12,8 +12,7 @@ function(coppice_check_coroutines target)
   list(TRANSFORM arg_EXCLUDE PREPEND --exclude=)
   get_target_property(folder ${target} SOURCE_DIR)
   set(compiler --compiler=${CMAKE_CXX_COMPILER_ID}-${CMAKE_CXX_COMPILER_VERSION})
-  # The examples in Coppice's own build must keep working with g++ 12.
-  if(arg_STRICT OR CMAKE_PROJECT_NAME STREQUAL "coppice")
+  if(arg_STRICT)
     set(compiler "")
   endif()
   add_custom_command(TARGET ${target} PRE_LINK

@@ -1,9 +1,17 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # How every file of ours is compiled. Nothing here reaches the users of the installed package.
 
-set(CMAKE_CXX_STANDARD 20)
+if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16) OR
+   (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22))
+  message(FATAL_ERROR "Coppice needs g++ 16 or clang 22, but ${CMAKE_CXX_COMPILER} is version "
+                      "${CMAKE_CXX_COMPILER_VERSION}. Set CXX to a newer compiler, and configure "
+                      "a new build folder.")
+endif()
+
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and the scan would turn off unity builds
 set(CMAKE_CXX_VISIBILITY_PRESET hidden)
 set(CMAKE_VISIBILITY_INLINES_HIDDEN ON)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
@@ -14,12 +22,14 @@ add_compile_options(-fno-finite-math-only)
 if(PROJECT_IS_TOP_LEVEL)
   add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Wold-style-cast
                       -Woverloaded-virtual)
+  # Debian's doctest uses __COUNTER__, and with clang it includes the obsolete <ciso646>.
+  add_compile_options("$<$<CXX_COMPILER_ID:Clang>:-Wno-c2y-extensions;-Wno-cpp>")
 endif()
 
 # The preset `test` leaves this setting empty outside CI, so that a new compiler's warning stops no
 # user. With the compiler of CI the options must be the same, or CI could not reuse the objects.
 if("${CMAKE_COMPILE_WARNING_AS_ERROR}" STREQUAL "" AND DEFINED CMAKE_COMPILE_WARNING_AS_ERROR
-   AND "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^Clang 14\\.")
+   AND "${CMAKE_CXX_COMPILER_ID} ${CMAKE_CXX_COMPILER_VERSION}" MATCHES "^Clang 22\\.")
   set(CMAKE_COMPILE_WARNING_AS_ERROR ON)
 endif()
 
@@ -28,10 +38,6 @@ if(COPPICE_SANITIZE)
   # function is spawned without arguments.
   set(COPPICE_SANITIZE_FLAGS -fsanitize=${COPPICE_SANITIZE} -fno-sanitize=null
                              -fno-sanitize-recover=all -fno-omit-frame-pointer)
-  # clang 14 cannot assemble a coroutine that has both a fuzzer's counters and a function signature.
-  if(COPPICE_SANITIZE MATCHES "fuzzer")
-    list(APPEND COPPICE_SANITIZE_FLAGS -fno-sanitize=function)
-  endif()
   add_compile_options(${COPPICE_SANITIZE_FLAGS})
   add_link_options(-fsanitize=${COPPICE_SANITIZE})
   # ThreadSanitizer does not model fences, and g++ refuses them. Asio has one around each handler,

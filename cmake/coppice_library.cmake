@@ -45,7 +45,7 @@ function(coppice_export component)
   set(target coppice_${component})
   add_library(coppice::${component} ALIAS ${target})
   set_target_properties(${target} PROPERTIES LINKER_LANGUAGE CXX EXPORT_NAME ${component})
-  target_compile_features(${target} PUBLIC cxx_std_20)
+  target_compile_features(${target} PUBLIC cxx_std_23)
   install(TARGETS ${target} EXPORT ${target}
           FILE_SET HEADERS DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
   install(EXPORT ${target} NAMESPACE coppice:: FILE coppice-${component}.cmake

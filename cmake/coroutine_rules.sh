@@ -3,7 +3,7 @@
 # coroutine_rules.sh [--compiler=ID-VERSION] [--exclude=FILE-OR-FOLDER]... FILE-OR-FOLDER...
 #
 # Prints each line with a `co_await` that the compiler may miscompile without a warning. The compiler
-# is named as in CMake: GNU-13.2 or Clang-14. g++ 12, an unknown compiler and a call without the
+# is named as in CMake: GNU-16.2 or Clang-22. An unsupported compiler and a call without the
 # option get the strict rules, which allow only `co_await x;` and `auto y = co_await x;`, also in the
 # initialiser of an `if`. The messages at the end of this script state the other rules and the
 # exemptions. Installed with the CMake package, whose coppice_check_coroutines(TARGET) calls it.
@@ -13,10 +13,8 @@ set -u
 rules_for() {
   local id='' major=0
   [[ $1 =~ ^(GNU|Clang)-([1-9][0-9]*) ]] && id=${BASH_REMATCH[1]} major=${BASH_REMATCH[2]}
-  if [[ $id == GNU && $major -ge 16 ]]; then echo conditionals,initialisers
-  elif [[ $id == GNU && $major -ge 13 ]]; then echo conditionals
-  elif [[ $id == Clang && $major -ge 19 ]]; then echo none
-  elif [[ $id == Clang && $major -ge 14 ]]; then echo initialisers
+  if [[ $id == GNU && $major -ge 16 ]]; then echo gcc
+  elif [[ $id == Clang && $major -ge 22 ]]; then echo none
   else echo strict
   fi
 }
@@ -71,9 +69,9 @@ not_alone() {
 # full expression with ?:, && or ||. An expression may span lines, so each open bracket collects what
 # it contains. The end of a full expression clears that, so only an initialiser closes with an await.
 in_unsafe_expression() {
-  sed -E "s/'([^'\\\\]|\\\\.)'/0/g" "$1" | without_strings - | awk -v rules="$rules" '
+  sed -E "s/'([^'\\\\]|\\\\.)'/0/g" "$1" | without_strings - | awk '
     function end_expression() {
-      if (rules ~ /conditionals/ && branches[depth]) printf "%s", awaits[depth]
+      if (branches[depth]) printf "%s", awaits[depth]
       awaits[depth] = ""
       branches[depth] = 0
     }
@@ -86,7 +84,7 @@ in_unsafe_expression() {
     }
     function close_bracket() {
       if (is_control[depth]) end_expression()
-      if (rules ~ /initialisers/ && initialises[depth]) printf "%s", awaits[depth]
+      if (initialises[depth]) printf "%s", awaits[depth]
       awaits[depth - 1] = awaits[depth - 1] awaits[depth]
       branches[depth - 1] += branches[depth]
       --depth
@@ -148,17 +146,15 @@ done < <(sources "${paths[@]}")
 
 echo
 [[ $rules == strict ]] && cat <<'END'
-A co_await must be a statement of its own and await a variable, because g++ 12 miscompiles some
-other forms. Write `auto asked = ask(...);`, then `auto answer = co_await asked;`, then use it.
-Code that is built only with clang, or with g++ 13 or later, may use `co_await ask(...)`.
+A co_await must be a statement of its own and await a variable, because compilers miscompile
+some other forms. Write `auto asked = ask(...);`, then `auto answer = co_await asked;`, then use it.
+Without STRICT, or with --compiler=GNU-16 or --compiler=Clang-22, `co_await ask(...)` is allowed.
 END
-[[ $rules == *conditionals* ]] && cat <<'END'
+[[ $rules == gcc ]] && cat <<'END'
 A co_await must not share an expression with ?:, && or ||, because g++ can then evaluate the operand
 that it has to skip. Move the operator or the co_await into a statement of its own.
-END
-[[ $rules == *initialisers* ]] && cat <<'END'
-A co_await must not be inside a braced initialiser or a lambda capture, because clang before 19 and
-g++ 16 leak the earlier elements if the actor ends during the wait. Await into a variable first.
+A co_await must not be inside a braced initialiser or a lambda capture, because g++ leaks the
+earlier elements if the actor ends during the wait. Await into a variable first.
 END
 cat <<'END'
 

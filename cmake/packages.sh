@@ -15,8 +15,8 @@ if [ ${#rows[@]} -eq 0 ]; then
 fi
 # Without apt, only the programs of a build are checked here. CMake names the missing libraries.
 if ! command -v apt-cache >/dev/null; then
-  declare -A program_of=([g++]=${CXX:-c++} [cmake]=cmake [ninja-build]=ninja [curl]=curl
-    [clang]=clang++ [lld]=ld.lld [python3]=python3)
+  declare -A program_of=([g++]=${CXX:-c++} [ninja-build]=ninja [curl]=curl
+    [clang-22]=clang++-22 [lld]=ld.lld [python3]=python3)
   missing=()
   for row in "${rows[@]}"; do
     program=${program_of[$row]:-}

@@ -174,7 +174,7 @@ set_tests_properties(actors.codec_test actors.fairness_test actors.wheel_test
                      PROPERTIES LABELS actors)
 set_tests_properties(actors.codec_peers_test PROPERTIES LABELS "actors;real_time")
 
-# g++ 12 gets coroutines wrong, so these run with it each time, too.
+# g++ gets some coroutines wrong, so these run with it each time, too.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_executable(test_coroutines
     actors/ask_test.cpp actors/coroutine_constructs_test.cpp actors/coroutine_test.cpp

@@ -128,7 +128,7 @@ class reader {
       return true;
     }
     std::memcpy(&x, at_ + 1, sizeof x);
-    if constexpr (std::endian::native == std::endian::little) x = __builtin_bswap64(x);
+    if constexpr (std::endian::native == std::endian::little) x = std::byteswap(x);
     x >>= 64 - 8 * width;
     at_ += 1 + width;
     return true;

@@ -120,11 +120,7 @@ class writer {
   template <std::unsigned_integral T>
   static std::byte* big_endian(std::byte* at, unsigned tag, T x) noexcept {
     at = byte(at, tag);
-    if constexpr (std::endian::native == std::endian::little) {
-      if constexpr (sizeof(T) == 2) x = __builtin_bswap16(x);
-      if constexpr (sizeof(T) == 4) x = __builtin_bswap32(x);
-      if constexpr (sizeof(T) == 8) x = __builtin_bswap64(x);
-    }
+    if constexpr (std::endian::native == std::endian::little) x = std::byteswap(x);
     std::memcpy(at, &x, sizeof x);
     return at + sizeof x;
   }

@@ -5,6 +5,10 @@
 #include <string>
 #include <vector>
 
+#if __cplusplus < 202302L
+#error "coppice: compile with -std=c++23, and with g++ 16 or clang 22"
+#endif
+
 #ifndef __cpp_exceptions
 #error "coppice: a file that includes Coppice needs exceptions: remove -fno-exceptions"
 #endif

@@ -3,7 +3,7 @@
 
 #include <cstddef>
 
-/// Structured bindings for aggregates of 13 to 100 fields; see `with_fields`. C++20 needs a list of
+/// Structured bindings for aggregates of 13 to 100 fields; see `with_fields`. C++23 needs a list of
 /// names for each count. Boost.PFR has such lists, but its public functions count the fields in
 /// time that depends on the aggregate's size, and a program's macros configure it.
 namespace coppice::detail {

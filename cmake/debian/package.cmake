@@ -21,7 +21,7 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 # Debian 13 has moved zone names such as US/Eastern, which stored reminders may use, out of tzdata.
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS tzdata-legacy)
-set(description "Coppice is a C++20 actor runtime for services that must stay up.
+set(description "Coppice is a C++23 actor runtime for services that must stay up.
 Events are messages between actors; supervisors restart what fails, as in
 Erlang/OTP; one file spreads the tree of actors over nodes.
 .")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(booking LANGUAGES CXX)
 
 set(COPPICE_GIT_URL "" CACHE STRING "Build Coppice from this repository; empty: use the installed one")

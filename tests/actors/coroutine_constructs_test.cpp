@@ -165,7 +165,7 @@ job side_by_side(part p) {
   co_return a + b - 43;
 }
 
-// ---- refused with g++ 12 ----------------------------------------------------------------------
+// ---- refused with STRICT ----------------------------------------------------------------------
 
 job temporary_aggregate(part p) {
   int answer = co_await ask(event{p, 1});
@@ -255,13 +255,11 @@ job awaited_objects_as_arguments(part p) {
   co_return add_parts(co_await ask_part(event{p, 0}), co_await ask_part(event{p, -40}));
 }
 job await_in_an_awaited_event(part p) { co_return co_await ask(event{p, co_await ask_number(1)}); }
-#if defined(__clang__) || __GNUC__ >= 14  // g++ 12 and 13.1 fail to compile a list
 job await_in_a_list(part p) {
   const std::vector<part> all{p, co_await ask_part(event{p, 1})};
   co_return all[1].value();
 }
 job list_in_an_argument(part p) { co_return co_await ask(event{std::vector<part>{p, p}[1], 1}); }
-#endif
 job await_in_a_capture(part p) {
   const auto sum = [p, n = co_await ask_number(1)] { return p.value() + n; };
   co_return sum();
@@ -443,15 +441,14 @@ void print(const char* construct, bool right) {
   std::printf("  %-45s %s\n", construct, right ? "right" : "WRONG");
 }
 
-/// The part of a construct that a rule for a compiler other than g++ 12 refuses.
+/// The part of a construct that a rule for g++ refuses.
 enum class hazard { none, initialiser, conditional };
 
-bool is_allowed_here(hazard what) {
+bool is_allowed_here([[maybe_unused]] hazard what) {
 #ifdef __clang__
-  return __clang_major__ >= 19 || what != hazard::initialiser;
+  return true;
 #else
-  if (__GNUC__ >= 16) return what == hazard::none;
-  return __GNUC__ >= 13 && what != hazard::conditional;
+  return what == hazard::none;
 #endif
 }
 
@@ -495,10 +492,8 @@ constexpr construct restricted[] = {
     {"f(copy, co_await a)", &objects_as_arguments},
     {"f(co_await a, co_await b), with objects", &awaited_objects_as_arguments},
     {"co_await ask(event{copy, co_await a})", &await_in_an_awaited_event, hazard::initialiser},
-#if defined(__clang__) || __GNUC__ >= 14
     {"std::vector v{copy, co_await a}", &await_in_a_list, hazard::initialiser},
     {"co_await ask(std::vector{copy, copy})", &list_in_an_argument},
-#endif
     {"[copy, r = co_await a] { ... }", &await_in_a_capture, hazard::initialiser},
     {"r = b ? co_await a : co_await c, with objects", &choice_of_objects, hazard::conditional},
     {"co_await ask(b ? event{...} : event{...})", &choice_in_an_argument, hazard::conditional},
@@ -530,14 +525,12 @@ TEST_CASE("a construct that is wrong on this compiler is refused for it") {
 #else
   std::printf("coroutine constructs, g++ %s\n", __VERSION__);
 #endif
-  std::set<std::string> wrong;
   for (const construct& each : restricted) {
     const bool right =
         right_in_a_child([&] { return runs_right(each.run) && is_destroyed_right(each.run); });
     print(each.text, right);
     CAPTURE(std::string{each.text});
     if (is_allowed_here(each.has)) CHECK(right);
-    if (!right) wrong.insert(each.text);
   }
   print("an await_transform that returns a reference", right_in_a_child([] {
           auto x = reference_from_await_transform();
@@ -553,20 +546,6 @@ TEST_CASE("a construct that is wrong on this compiler is refused for it") {
           x.handle.destroy();
           return right;
         }));
-
-  // The table in docs/coroutines.md.
-#if defined(__clang__) && __clang_major__ < 19
-  CHECK(wrong ==
-        std::set<std::string>{"event e{copy, co_await a}", "co_await ask(event{copy, co_await a})",
-                              "std::vector v{copy, co_await a}", "[copy, r = co_await a] { ... }"});
-#elif !defined(__clang__) && __GNUC__ == 12 && __GNUC_MINOR__ == 2
-  for (const char* text :
-       {"co_await ask(event{...})", "co_await ask(event{...}), by reference", "co_await ask({...})",
-        "co_await ask({.content = ...})", "co_await f([copy] { ... }())",
-        "co_await ask(event{...}), other", "event e{copy, co_await a}", "switch (co_await a)",
-        "while (co_await a) {}"})
-    CHECK(wrong.contains(text));
-#endif
 }
 
 TEST_CASE("a construct that goes wrong is noticed") {

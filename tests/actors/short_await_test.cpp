@@ -6,14 +6,7 @@
 
 #include <doctest/doctest.h>
 
-#include "skip.hpp"
 #include "tools.hpp"
-
-#if !defined(__clang__) && __GNUC__ < 13
-
-TEST_CASE("temporaries can be awaited") { skip_test("g++ 12 cannot await temporaries"); }
-
-#else
 
 using namespace std::chrono_literals;
 using coppice::result, coppice::task;
@@ -132,5 +125,3 @@ TEST_CASE("a kill destroys each awaited temporary once, and the innermost frame 
     CHECK(s.held.use_count() == 1);
   }
 }
-
-#endif

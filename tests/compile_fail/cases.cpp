@@ -205,14 +205,21 @@ struct wrong : actor<reserve> {
 void mistake(coppice::system& s) { (void)s.spawn<wrong>({.id = "wrong"}); }
 
 #elif CASE == 18
-// expect: name what you wait for
-// expect also: g++ 13 or later, or with clang
-// only with g++ 12
-struct mistake : actor<opened> {
-  explicit mistake(ref<reserve> to) : to_(to) {}
-  task<> on(const opened&) { auto answer = co_await ask(to_, reserve{}, 1s); }
-  ref<reserve> to_;
+// expect: `may_be_old` has no effect; rename it to `allow_stale_read`
+struct visits {
+  int count = 0;
 };
+struct peek {
+  static constexpr std::string_view name = "peek";
+  std::string page;
+  static constexpr auto key = &peek::page;
+  static constexpr bool may_be_old = true;
+  using reply = visits;
+};
+struct page_counter : durable<visits, peek> {
+  visits on(const peek&) { return state(); }
+};
+void mistake(children& c) { c.keyed<page_counter>("pages"); }
 
 #elif CASE == 19
 // expect: a task can wait for asks, tasks, pauses and room only
@@ -952,22 +959,5 @@ struct present {
   int room;
 };
 void mistakes(children& c) { c.add<registry<present>>("people"); }
-
-#elif CASE == 107
-// expect: `may_be_old` has no effect; rename it to `allow_stale_read`
-struct visits {
-  int count = 0;
-};
-struct peek {
-  static constexpr std::string_view name = "peek";
-  std::string page;
-  static constexpr auto key = &peek::page;
-  static constexpr bool may_be_old = true;
-  using reply = visits;
-};
-struct page_counter : durable<visits, peek> {
-  visits on(const peek&) { return state(); }
-};
-void mistake(children& c) { c.keyed<page_counter>("pages"); }
 
 #endif

@@ -3,8 +3,7 @@
 # run.sh COMPILER INCLUDE-DIRECTORY...: each mistake of cases.cpp is refused, and our sentence is
 # the first error, or with "expect only" the only one; case 0 compiles. Each preset asks its own compiler.
 # The text of each "expect also" must be somewhere in the output. A case with "expect warning" must
-# compile, with the warning in its own code, because system headers show none. A case marked "only with
-# g++ 12" must compile with every other compiler.
+# compile, with the warning in its own code, because system headers show none.
 set -u
 here=$(cd "$(dirname "$0")" && pwd)
 cases=$here/cases.cpp
@@ -25,14 +24,14 @@ complain() {
 
 # compile COMPILER CASE: what it says, in English
 compile() {
-  LC_ALL=C "$1" -std=c++20 -fsyntax-only -Wall -Wextra "-DCASE=$2" "${headers[@]}" "$cases" 2>&1
+  LC_ALL=C "$1" -std=c++23 -fsyntax-only -Wall -Wextra "-DCASE=$2" "${headers[@]}" "$cases" 2>&1
 }
 
 # To read the headers takes ten times as long as a case.
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 precompile() {
-  local from=(-std=c++20 -Wall -Wextra "${include[@]}" -x c++-header "$here/headers.hpp")
+  local from=(-std=c++23 -Wall -Wextra "${include[@]}" -x c++-header "$here/headers.hpp")
   if [[ $1 == *clang* ]]; then
     headers=(-include-pch "$work/headers.pch")
     "$1" "${from[@]}" -o "$work/headers.pch"
@@ -42,7 +41,6 @@ precompile() {
   fi
 }
 
-is_gcc_12() { [ "$("$compiler" -E -P -x c++ - <<<__GNUC__ | xargs)" = 12 ]; }
 case_text() { sed -nE "/^#(if|elif) CASE == $1\$/,/^#/p" "$cases"; }
 
 last=$(grep -cE '^#(if|elif) CASE ==' "$cases")
@@ -55,9 +53,6 @@ for ((i = 1; i <= last; ++i)); do
   expected=$(sed -nE 's,^// expect( only| warning)?: ,,p' <<<"$heading")
   if [ -z "$expected" ]; then
     complain "case $i expects no sentence" ""
-  elif [[ $(case_text "$i") == *"// only with g++ 12"* ]] && ! is_gcc_12; then
-    said=$(compile "$compiler" "$i") || complain "$compiler: case $i does not compile" "$said"
-    continue
   elif [[ $heading == *"// expect warning: "* ]]; then
     if ! said=$(compile "$compiler" "$i") ||
       [[ $(grep -m1 'warning: ' <<<"$said") != "$cases:"*"coppice: $expected"* ]]; then

@@ -99,7 +99,7 @@ add_test(NAME install.dependencies
                  ${COPPICE_BACKTRACE_HEADER})
 set_tests_properties(install.dev_command install.dependencies PROPERTIES TIMEOUT 300 LABELS install)
 
-# In a stranger's build, too, what g++ 12 gets wrong is refused.
+# In a stranger's build, too, what g++ gets wrong is refused.
 add_test(NAME install.check_coroutines
          COMMAND ${CMAKE_CTEST_COMMAND}
                  --build-and-test ${CMAKE_CURRENT_SOURCE_DIR}/coroutines

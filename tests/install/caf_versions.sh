@@ -11,7 +11,7 @@ cd "$work"
 unset CAF_ROOT
 
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(search LANGUAGES CXX)
 if(WANTED STREQUAL "coppice")
   find_package(coppice REQUIRED COMPONENTS actors)

@@ -11,7 +11,7 @@ unset CXXFLAGS LDFLAGS CMAKE_BUILD_TYPE
 echo 'int main() {}' >main.cpp
 touch own.hpp
 cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(user LANGUAGES CXX)
 find_package(coppice REQUIRED COMPONENTS runtime)
 foreach(target plain listed own_linker optimised_at_link)

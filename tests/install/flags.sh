@@ -5,7 +5,7 @@
 set -eu
 here=$(cd "$(dirname "$0")" && pwd)
 read -ra library_flags <<<"$2"
-plain=("$1" -std=c++20 -I "$3")
+plain=("$1" -std=c++23 -I "$3")
 libraries=("${@:4}")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -17,7 +17,7 @@ fi
 
 flags="$2 $(pkg-config --cflags --libs coppice)"
 # shellcheck disable=SC2086 # a list of flags
-"$1" -std=c++20 "$values" -lcoppice_runtime_testing -lcoppice_actors_testing $flags -O0 -g \
+"$1" -std=c++23 "$values" -lcoppice_runtime_testing -lcoppice_actors_testing $flags -O0 -g \
   -Wl,--gc-sections -o values
 mapfile -t expected < <(sed -n 's,^ *//> ,,p' "$values")
 [ ${#expected[@]} -gt 0 ]

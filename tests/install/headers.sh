@@ -18,4 +18,4 @@ headers() {
     sed -E 's/^(\w+).*/#undef \1\n#define & @/; s/\(\)/(...)/'
   headers "$3" | sort -u | sed 's,.*,#include <coppice/&>,'
 } |
-  "$1" -std=c++20 -fsyntax-only -Wall -Wextra -Werror -I "$2" "${caf[@]}" -x c++ -
+  "$1" -std=c++23 -fsyntax-only -Wall -Wextra -Werror -I "$2" "${caf[@]}" -x c++ -

@@ -21,7 +21,7 @@ read -ra includes <<<"$(pkg-config --cflags coppice-shared)"
 read -ra static <<<"$(pkg-config --libs coppice)"
 read -ra shared <<<"$(pkg-config --libs coppice-shared) -Wl,-rpath,$(pkg-config --variable libdir coppice-shared)"
 
-compile() { "$compiler" -std=c++20 "${flags[@]}" "${includes[@]}" -c "$@"; }
+compile() { "$compiler" -std=c++23 "${flags[@]}" "${includes[@]}" -c "$@"; }
 link() { "$compiler" "${flags[@]}" ${linker:+"$linker"} -o "$@"; }
 fail() { printf '%s\nFAILED: %s\n' "${output:-}" "$1" && exit 1; }
 run() {  # run EXIT-CODE COMMAND...: sets `output`
@@ -76,7 +76,7 @@ link host host.o own_libraries.o ./libshop.so "${shared[@]}"
 export PLUGIN=./plugin.so
 serves ./host
 if [ -n "${PLUGIN_COMPILER:-}" ]; then
-  "$PLUGIN_COMPILER" -std=c++20 -fPIC -shared "${includes[@]}" "$here/matrix/plugin.cpp" ./libshop.so \
+  "$PLUGIN_COMPILER" -std=c++23 -fPIC -shared "${includes[@]}" "$here/matrix/plugin.cpp" ./libshop.so \
     "${shared[@]}" -o other.so
   PLUGIN=./other.so serves ./host
 fi

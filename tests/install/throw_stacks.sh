@@ -8,7 +8,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
-"$compiler" -std=c++20 -fPIC -I "$include" -c "$here/throwing.cpp" "$here/throw_hook.cpp"
+"$compiler" -std=c++23 -fPIC -I "$include" -c "$here/throwing.cpp" "$here/throw_hook.cpp"
 
 # expect OUTPUT LINKER-ARGUMENT...
 expect() {

@@ -113,7 +113,7 @@ add_test(NAME layout.check_status COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check_stat
 add_test(NAME layout.ci_phases COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/ci_phases.sh)
 set_tests_properties(layout.check_status layout.ci_phases PROPERTIES LABELS lint)
 
-foreach(compiler clang++ g++)
+foreach(compiler clang++-22 g++)
   string(REPLACE "++" "xx" name layout.compiler_cache_${compiler})
   add_test(NAME ${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/compiler_cache.sh ${compiler})
   set_tests_properties(${name} PROPERTIES LABELS lint SKIP_RETURN_CODE 77)

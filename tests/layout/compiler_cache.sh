@@ -25,7 +25,7 @@ enter_new_checkout() {  # enter_new_checkout NAME
   mkdir -p "$scratch/$1"/{cmake,headers} && cd "$scratch/$1" || exit 1
   cp "$cmake_folder"/{cached_compiler.sh,fast_allocator.sh,{precompiled,hidden}_headers.cmake} cmake/
   cat >CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(sample CXX)
 set(COPPICE_TESTS ON)
 include(cmake/precompiled_headers.cmake)

@@ -18,7 +18,7 @@ rules=(
 pattern=$(IFS='|' && echo "${rules[*]}")
 exempt=(
   'actors/actor.hpp:[0-9]*:#ifndef __clang__$'                   # selects a diagnostic
-  'actors/task.hpp:[0-9]*:#if defined(__clang__) || __GNUC__'    # decides only a static_assert
+  'actors/detail/abi_check.hpp:[0-9]*:#if __cplusplus < '        # refuses an older standard
   'actors/detail/abi_check.hpp:[0-9]*:#ifndef __cpp_exceptions$' # refuses the flag
   'actors/detail/type_id.hpp:.*\(__cpp_rtti\|typeid\)'           # both forms compare equal
   '[^:]*:[0-9]*: *//'

@@ -44,7 +44,7 @@ changed_lines() {
 
 # Reads a source, and prints it without comments. Each run of includes is sorted.
 essence() {
-  g++ -w -x c++ -std=c++20 -fpreprocessed -dD -E -P - 2>/dev/null | awk '
+  g++ -w -x c++ -std=c++23 -fpreprocessed -dD -E -P - 2>/dev/null | awk '
     /^ *# *include/ { print | "sort"; is_sorting = 1; next }
     NF { if (is_sorting) close("sort"); is_sorting = 0; $1 = $1; print; fflush() }'
 }

@@ -60,34 +60,30 @@ check 0 "$file"$'\n\n'"$asio"$'\n'"$asio"
 check 0 "$asio"$'\n'"$file"
 check 1 "say(\"$file\");"$'\n'"$asio"
 
-# by_compiler GCC-13 CLANG-18 CODE: the exit codes for code that g++ 12 refuses and clang 19 accepts.
+# by_compiler GCC CODE: the exit code with g++, for code that is not strict and that clang accepts.
 by_compiler() {
-  check 1 "$3" --compiler=GNU-12.4.0
-  check "$1" "$3" --compiler=GNU-13.1.0
-  check $(($1 || $2)) "$3" --compiler=GNU-16.2.0
-  check "$2" "$3" --compiler=Clang-18.1.8
-  check 0 "$3" --compiler=Clang-19.1.7
+  check 1 "$2"
+  check "$1" "$2" --compiler=GNU-16.2.0
+  check 0 "$2" --compiler=Clang-22.1.8
 }
 
-by_compiler 0 0 'task<> f(E&& e) { auto&& y = co_await ask(to, reserve{sku, 1}, 1s); }'
-by_compiler 0 0 '{ if (auto y = co_await f(); y && y->left) co_return co_await g(); }'
-by_compiler 0 0 '{ if (a || b) co_await f(); while (co_await x) {} }'
-by_compiler 0 0 '{ switch (co_await x) { case 1: f(all[co_await y]); } }'
-by_compiler 0 0 'script s{a ? b : c, []() -> task<> { co_await f(); }};'
-by_compiler 0 0 "co_await f('?', '\"', \"||\" /* why? */);  // a && b"
-by_compiler 0 0 $'#if A && B\nco_await f();\n#endif'
-by_compiler 0 1 'reserve r{sku, co_await x};'
-by_compiler 0 1 $'send(to, {\n  .sku = sku,\n  .n = f(co_await x),\n});'
-by_compiler 0 1 'line l{text, co_await x, [] { f(); }};'
-by_compiler 0 1 'auto f = [text, n = co_await x] { g(); };'
-by_compiler 1 0 $'co_await ask(to,\n  reserve{p ? p->sku() : none}, 1s);'
-by_compiler 1 0 'while (more && co_await f()) {}'
-by_compiler 1 0 'co_return cached or co_await f();'
-by_compiler 1 1 'line l{a || b, co_await x};'
+by_compiler 0 'task<> f(E&& e) { auto&& y = co_await ask(to, reserve{sku, 1}, 1s); }'
+by_compiler 0 '{ if (auto y = co_await f(); y && y->left) co_return co_await g(); }'
+by_compiler 0 '{ if (a || b) co_await f(); while (co_await x) {} }'
+by_compiler 0 '{ switch (co_await x) { case 1: f(all[co_await y]); } }'
+by_compiler 0 'script s{a ? b : c, []() -> task<> { co_await f(); }};'
+by_compiler 0 "co_await f('?', '\"', \"||\" /* why? */);  // a && b"
+by_compiler 0 $'#if A && B\nco_await f();\n#endif'
+by_compiler 1 'reserve r{sku, co_await x};'
+by_compiler 1 $'send(to, {\n  .sku = sku,\n  .n = f(co_await x),\n});'
+by_compiler 1 'line l{text, co_await x, [] { f(); }};'
+by_compiler 1 'auto f = [text, n = co_await x] { g(); };'
+by_compiler 1 $'co_await ask(to,\n  reserve{p ? p->sku() : none}, 1s);'
+by_compiler 1 'while (more && co_await f()) {}'
+by_compiler 1 'co_return cached or co_await f();'
+by_compiler 1 'line l{a || b, co_await x};'
 check 1 "$asio" --compiler=Other-20
-check 0 'reserve r{sku, co_await x};' --compiler=GNU-15.3.0
-check 0 "$asio" --compiler=Clang-14
-check 0 "line l{a || b, co_await x};  $line" --compiler=Clang-14
+check 0 "$asio" --compiler=GNU-16
 check 0 "line l{a || b, co_await x};  $line" --compiler=GNU-16
 
 # reports EXPECTED ARGUMENT...: the exit code, and the places that the script prints.

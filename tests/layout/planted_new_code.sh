@@ -44,16 +44,16 @@ alone() {  # alone EXPECTED WHAT: like `check`, for the compilation of each chan
 discard() { git reset -q --hard && git clean -qfd; }
 
 unset COPPICE_LINT_BASE
-cat >build/clang-tidy <<END
+cat >build/clang-tidy-22 <<END
 #!/bin/bash
 echo "\${*: -1}" >>"$root/build/runs"
 [ -z "\${CRASH:-}" ] || kill -KILL \$\$
-exec "$(command -v clang-tidy)" "\$@"
+exec "$(command -v clang-tidy-22)" "\$@"
 END
-chmod +x build/clang-tidy
+chmod +x build/clang-tidy-22
 PATH=$root/build:$PATH
 for source in old.cpp a.cpp lib/{b,c}.cpp tests/{a,b,c}_test.cpp larger_{1..35}.cpp new.cpp; do
-  printf '{"directory":"%s","file":"%s","command":"c++ -std=c++20 -Wall -Wshadow -Werror -o build/x.o -c %s"}\n' \
+  printf '{"directory":"%s","file":"%s","command":"c++ -std=c++23 -Wall -Wshadow -Werror -o build/x.o -c %s"}\n' \
     "$root" "$root/$source" "$root/$source"
 done | paste -sd , | sed 's/.*/[&]/' >build/compile_commands.json
 git init -q .

@@ -126,7 +126,7 @@ class Checker:
         # one, which may belong to a lower layer.
         options = [f"-I{path}" for path in (Path("tests/support").resolve(), *self.build.glob("include/*"))]
         options += ["-ferror-limit=0", "-Xclang", "-header-include-file", "-Xclang", str(scratch / "headers")]
-        command = ["clang-tidy", "--quiet", "-p", str(self.build), "--checks=-clang-analyzer-*",
+        command = ["clang-tidy-22", "--quiet", "-p", str(self.build), "--checks=-clang-analyzer-*",
                    "--header-filter=.", *(f"--extra-arg={option}" for option in options)]
         main, unit = batch[0], scratch / "batch.cpp"
         lines: list[Line] = []

@@ -9,7 +9,7 @@ compiles() {
   local flags=() dirs dir
   IFS=';' read -ra dirs <<<"$1"
   for dir in "${dirs[@]}"; do flags+=(-I "$dir"); done
-  "$compiler" -std=c++20 -fsyntax-only "${flags[@]}" -x c++ - <<<"#include <$header>" 2>&1
+  "$compiler" -std=c++23 -fsyntax-only "${flags[@]}" -x c++ - <<<"#include <$header>" 2>&1
 }
 
 if ! output=$(compiles "$4"); then

@@ -5,8 +5,11 @@
 #include "seeds.hpp"
 
 #include <doctest/doctest.h>
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"  // RapidCheck uses std::aligned_storage
 #include <rapidcheck.h>
 #include <rapidcheck/detail/TestListenerAdapter.h>
+#pragma GCC diagnostic pop
 
 #include <cstdio>
 #include <cstdlib>

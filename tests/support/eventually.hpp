@@ -7,6 +7,7 @@
 #include <functional>
 #include <iostream>
 #include <optional>
+#include <source_location>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -28,16 +29,6 @@ struct wait_options {
   std::chrono::milliseconds limit = std::chrono::seconds{60};
   /// The pause between two polls. With 0, the thread only yields.
   std::chrono::milliseconds interval{1};
-};
-
-/// Replaces `std::source_location`, which clang 14 lacks.
-struct call_site {
-  static call_site current(const char* file = __builtin_FILE(), int line = __builtin_LINE()) {
-    return {file, line};
-  }
-
-  const char* file;
-  int line;
 };
 
 /// Polls `condition` until it holds, and at least once after the limit. Prints nothing: use it
@@ -71,19 +62,19 @@ std::string describe(const std::optional<T>& value) {
 /// `details` returns the end of the report, and is called only after a timeout.
 inline bool wait_or_report(const std::function<bool()>& condition,
                            const std::function<std::string()>& details, wait_options options,
-                           call_site where) {
+                           std::source_location where) {
   using namespace std::chrono;
   const auto start = steady_clock::now();
   if (holds_within(condition, options)) return true;
   const auto waited = duration_cast<milliseconds>(steady_clock::now() - start);
-  std::cerr << std::string{where.file} + ':' + std::to_string(where.line) + ": timed out after " +
-                   std::to_string(waited.count()) + " ms" + details() + '\n';
+  std::cerr << std::string{where.file_name()} + ':' + std::to_string(where.line()) +
+                   ": timed out after " + std::to_string(waited.count()) + " ms" + details() + '\n';
   return false;
 }
 
 template <class Probe, class Predicate>
 bool observe(Probe& probe, const Predicate& accepts, const std::string& expectation,
-             wait_options options, call_site where) {
+             wait_options options, std::source_location where) {
   std::optional<value_of<Probe>> last;
   return wait_or_report([&] { return accepts(last.emplace(probe())); },
                         [&] { return expectation + "; last value: " + describe(last); }, options,
@@ -94,7 +85,7 @@ bool observe(Probe& probe, const Predicate& accepts, const std::string& expectat
 
 /// Waits until `condition` returns true.
 inline bool eventually(const std::function<bool()>& condition, wait_options options = {},
-                       call_site where = call_site::current()) {
+                       std::source_location where = std::source_location::current()) {
   return wait_detail::wait_or_report(
       condition, [] { return std::string{}; }, options, where);
 }
@@ -102,7 +93,8 @@ inline bool eventually(const std::function<bool()>& condition, wait_options opti
 /// Waits until `probe` returns `expected`.
 template <class Probe>
 bool eventually_equals(Probe probe, const wait_detail::value_of<Probe>& expected,
-                       wait_options options = {}, call_site where = call_site::current()) {
+                       wait_options options = {},
+                       std::source_location where = std::source_location::current()) {
   return wait_detail::observe(
       probe, [&expected](const auto& value) { return value == expected; },
       "; expected: " + wait_detail::describe(expected), options, where);
@@ -110,7 +102,8 @@ bool eventually_equals(Probe probe, const wait_detail::value_of<Probe>& expected
 
 /// Waits until `probe` returns a text that contains `part`.
 inline bool eventually_contains(const std::function<std::string()>& probe, std::string_view part,
-                                wait_options options = {}, call_site where = call_site::current()) {
+                                wait_options options = {},
+                                std::source_location where = std::source_location::current()) {
   return wait_detail::observe(
       probe, [part](const std::string& text) { return text.find(part) != std::string::npos; },
       "; expected a text with: " + wait_detail::describe(std::string{part}), options, where);
@@ -119,7 +112,7 @@ inline bool eventually_contains(const std::function<std::string()>& probe, std::
 /// Waits until `probe` returns a value for which `accepts` returns true.
 template <class Probe, class Predicate>
 bool eventually_satisfies(Probe probe, const Predicate& accepts, wait_options options = {},
-                          call_site where = call_site::current()) {
+                          std::source_location where = std::source_location::current()) {
   return wait_detail::observe(probe, accepts, "", options, where);
 }
 

@@ -20,27 +20,22 @@ fi
 # shellcheck source=tests/systems/private_apt.sh
 . tests/systems/private_apt.sh
 
-suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
+suite=$(sed -n 's/^FROM debian://p' cmake/container/Dockerfile)  # which has the libraries of g++ 16
 folder=$PWD/build/systems/arm64
 sysroot=$folder/sysroot build=$folder/build
 # A test that starts its own program again does so through COPPICE_EMULATOR.
 export COPPICE_EMULATOR=$folder/qemu-aarch64 QEMU_LD_PREFIX=$sysroot
 
-# The packages of cmake/packages.txt that have headers, as this machine has chosen among them.
+# The packages of cmake/packages.txt that have headers, and of several in a row the last.
 development_packages() {
-  local package
-  for package in $(sed -n '/^\[build\]/,/^$/p' cmake/packages.txt | grep -o '[^ ]*-dev\b'); do
-    [ "$(dpkg-query -Wf '${db:Status-Status}' "$package" 2>&1)" != installed ] || echo "$package"
-  done
-  printf '%s\n' "libstdc++-$(g++ -dumpversion)-dev" doctest-dev librapidcheck-dev libmpack-dev
+  sed -n '/^\[build\]/,/^$/p' cmake/packages.txt | grep -o '[^ ]*-dev$'
+  printf '%s\n' "libstdc++-16-dev" doctest-dev librapidcheck-dev libmpack-dev
 }
 
 unpack_emulator() {
-  local package=qemu-user program=qemu-aarch64  # linked statically from Debian 13 on
-  [ "$suite" != bookworm ] || package+=-static program+=-static
   update_lists "$suite"
-  unpack_packages "$folder/qemu" "$package"
-  mv "$folder/qemu/usr/bin/$program" "$COPPICE_EMULATOR"
+  unpack_packages "$folder/qemu" qemu-user  # which is linked statically
+  mv "$folder/qemu/usr/bin/qemu-aarch64" "$COPPICE_EMULATOR"
   rm -r "$folder/qemu"
 }
 

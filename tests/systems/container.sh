@@ -1,25 +1,25 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
-# container.sh COMMAND...: executes the instructions of the development container in a Debian 13 root,
+# container.sh COMMAND...: executes the instructions of the development container in a Debian root,
 # without an image builder, and then runs the command as the container would. That is as an ordinary
 # user without sudo, in a copy of the source that has no .git, and with a read-only /run/lock.
+# COPPICE_SUITE selects another Debian than the definition's, such as `sid`.
 set -eu
 if [ $# -eq 0 ]; then
   echo "usage: container.sh COMMAND..." >&2
   exit 2
 fi
 
+command -v micromamba >/dev/null || { echo "skipped: micromamba is not installed" && exit 77; }
+
 follow_definition() {
   local instruction rest words user=root folder=/ entrypoint=()
   while read -r -u 3 instruction rest; do
     read -ra words <<<"$rest"
     case $instruction in
-      '' | '#' | CMD) ;;
-      FROM)
-        [ "$rest" = "debian:$(cut -d . -f 1 /etc/debian_version)" ] ||
-          { echo "the Dockerfile starts from $rest, which is not this Debian" && return 1; }
-        ;;
-      COPY) (cd cmake && mkdir -p "${words[-1]}" && cp "${words[@]}") ;;
+      '' | '#' | FROM | CMD) ;;
+      COPY) [[ $rest == --from=*/micromamba:* ]] ||  # debian.sh provides that of this machine
+        (cd cmake && mkdir -p "${words[-1]}" && cp "${words[@]}") ;;
       RUN) (cd "$folder" && runuser -u "$user" -- sh -c "$rest") ;;
       ARG | ENV) export "${rest?}" ;;
       USER) user=$rest ;;
@@ -34,5 +34,7 @@ follow_definition() {
   exec runuser -u "$user" -- "${entrypoint[@]}" "$@"
 }
 
-exec "$(dirname "$0")/debian.sh" trixie \
+here=$(dirname "$0")
+suite=${COPPICE_SUITE:-$(sed -n 's/^FROM debian://p' "$here/../../cmake/container/Dockerfile")}
+exec "$here/debian.sh" "$suite" \
   bash -euc "$(declare -f follow_definition); follow_definition \"\$@\"" bash "$@"

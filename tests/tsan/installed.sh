@@ -63,7 +63,7 @@ cp "$source"/examples/starter/{CMakeLists.txt,starter.cpp,cluster.toml} .
 
 flags=$(pkg-config --cflags --libs "$(find "$scratch/prefix" -name coppice.pc)")
 # shellcheck disable=SC2086 # lists of words
-${CXX:-c++} -std=c++20 -g1 "$source/tests/tsan/planted_race.cpp" $flags -o planted_race
+${CXX:-c++} -std=c++23 -g1 "$source/tests/tsan/planted_race.cpp" $flags -o planted_race
 "$source/tests/tsan/planted_race.sh" ./planted_race
 echo "ok      the planted race is reported"
 

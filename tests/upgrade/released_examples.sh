@@ -4,7 +4,7 @@
 # warnings, against the current headers. `orders` is left out: it used names that 0.9 has deleted.
 #
 # PATTERN is an extended regular expression that selects sources by their path, such as
-# 'examples/auction'. COMPILERS overrides "g++ clang++", and JOBS the number of processors.
+# 'examples/auction'. COMPILERS overrides "g++ clang++-22", and JOBS the number of processors.
 # Exits with 77 if the clone lacks the release's commit.
 set -euo pipefail
 root=$(realpath "$(dirname "$0")/../..")
@@ -31,7 +31,7 @@ fi
 
 compile() {  # compile COMPILER PATH
   local output
-  if output=$("$1" -std=c++20 -Iinclude -Iexamples -DFLEET_VERSION=2 -fsyntax-only -Wall -Wextra \
+  if output=$("$1" -std=c++23 -Iinclude -Iexamples -DFLEET_VERSION=2 -fsyntax-only -Wall -Wextra \
     -Werror "$2" 2>&1); then
     echo "ok      $1 $2"
   else
@@ -41,6 +41,6 @@ compile() {  # compile COMPILER PATH
 }
 export -f compile
 
-for compiler in ${COMPILERS:-g++ clang++}; do
+for compiler in ${COMPILERS:-g++ clang++-22}; do
   sed "s|^|$compiler |" selected
 done | xargs -P "${JOBS:-$(nproc)}" -L 1 bash -c 'compile "$@"' compile || exit 1

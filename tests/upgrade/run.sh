@@ -44,7 +44,7 @@ compile() {  # compile NAME INSTALLATION FLAG...
   [ -n "$package" ] || { echo "$work/$2 is not an installation of Coppice" && return 1; }
   read -ra flags < <(pkg-config --cflags "$package")
   read -ra libraries < <(pkg-config --libs "$package")
-  "$(command -v ccache || echo env)" "${CXX:-g++}" -std=c++20 -Wall -Wextra -Werror \
+  "$(command -v ccache || echo env)" "${CXX:-g++}" -std=c++23 -Wall -Wextra -Werror \
     "${flags[@]}" "${@:3}" -c "$root/tests/upgrade/service.cpp" -o "$program.o" &&
     "${CXX:-g++}" "$program.o" "${libraries[@]}" -o "$program"
 }

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(coroutines LANGUAGES CXX)
 
 find_package(coppice 0.1 REQUIRED COMPONENTS actors)
@@ -16,9 +16,7 @@ set(folder ${CMAKE_CURRENT_BINARY_DIR}/exempt)
 file(WRITE ${folder}/marked.hpp "// coppice: allow-co-await-in-file\n${asio}")
 file(WRITE "${folder}/third party.hpp" "${asio}")
 # This header needs no exemption, because the rules depend on the compiler.
-if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
-  file(WRITE ${folder}/short.hpp "co_await ask(to, reserve{sku, 1}, 1s);\n")
-endif()
+file(WRITE ${folder}/short.hpp "co_await ask(to, reserve{sku, 1}, 1s);\n")
 cmake_path(RELATIVE_PATH folder OUTPUT_VARIABLE relative)
 add_executable(exempt_code EXCLUDE_FROM_ALL ${folder}/main.cpp)
 coppice_check_coroutines(exempt_code EXCLUDE "${relative}/third party.hpp")

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # Coppice as a part of another project, from its sources. COPPICE is where they are.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(part LANGUAGES CXX)
 
 include(FetchContent)
