@@ -91,9 +91,9 @@ struct isolated_class_of {
       use({&factory_type_of<T, As...>, &made_by});
   }
   static const isolated_class& get() {
-    static const isolated_class& one = register_isolated(described());
+    static const isolated_class* const one = &register_isolated(described());
     (void)at_startup;
-    return one;
+    return *one;
   }
 
  private:
