@@ -120,12 +120,10 @@ discard
 
 mkdir lib
 printf '#pragma once\nnamespace n { int f(); }\n' >n.hpp
-printf '#include "n.hpp"\nusing n::f;\n#include "lib/using.hpp"\n' >a.cpp
+printf '#include "n.hpp"\nusing n::f;\n' >a.cpp
 printf '#include "../n.hpp"\n#include "alias.hpp"\nusing n::f;\nint g() { return f(); }\n' >lib/b.cpp
-printf 'namespace m { int h(); }\nusing m::h;\n' >lib/using.hpp
 printf 'namespace k {}\nnamespace alias = k;\n' >lib/alias.hpp
 check '/a.cpp:2:.*misc-unused-using-decls' "only another source uses the name"
-also '/lib/using.hpp:2:.*misc-unused-using-decls' "an included header has an unused declaration"
 also '/lib/alias.hpp:2:.*misc-unused-alias-decls' "an included header has an unused alias"
 echo 'const int unused = 1;' >lib/c.cpp
 check '/lib/c.cpp:1:.*unused-const-variable' "a compiler warning for the main file only"

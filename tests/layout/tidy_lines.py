@@ -26,11 +26,9 @@ BATCH_SIZE = 32
 # A file is checked by itself if a changed line matches, because a batch could hide the finding.
 # misc-unused-using-decls and bugprone-forward-declaration-namespace accept a use in any file of the
 # batch, and bugprone-reserved-identifier accepts `_name` inside the namespace that wraps a test.
-USING = r"^using (?!namespace )[^=]*$"
-HIDDEN_IN_SOURCE = re.compile(USING + r"|^(class|struct) \w+;|\b_[a-z]")
-# misc-unused-using-decls, misc-unused-alias-decls and readability-redundant-preprocessor skip
-# included files.
-HIDDEN_IN_HEADER = re.compile(USING + r"|\bnamespace \w+ =|^ *# *if")
+HIDDEN_IN_SOURCE = re.compile(r"^using (?!namespace )[^=]*$|^(class|struct) \w+;|\b_[a-z]")
+# misc-unused-alias-decls and readability-redundant-preprocessor skip included files.
+HIDDEN_IN_HEADER = re.compile(r"\bnamespace \w+ =|^ *# *if")
 # A source that defines a macro or `main` would affect the other sources of a batch.
 AFFECTS_OTHERS = re.compile(r"^ *# *define |^int main\(", re.M)
 # Findings that batching itself can cause. A batch with one of them is split and checked again.
