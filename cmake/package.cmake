@@ -40,6 +40,8 @@ install(FILES ${PROJECT_BINARY_DIR}/coppice-config.cmake
               ${PROJECT_SOURCE_DIR}/cmake/sqlite_target.cmake
         DESTINATION ${package_dir})
 install(PROGRAMS ${PROJECT_SOURCE_DIR}/cmake/coroutine_rules.sh DESTINATION ${package_dir})
+install(PROGRAMS ${PROJECT_SOURCE_DIR}/cmake/install_toolchain.sh
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/coppice)
 
 # CAF, libbacktrace and cctz have no pkg-config files. An installation outside the compiler's own
 # folders is named in full, so that programs find it and do not get the system's instead.

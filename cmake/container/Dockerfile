@@ -1,13 +1,11 @@
 # SPDX-License-Identifier: BSD-3-Clause
 # The development container of docs/platforms.md. Its build context is the folder cmake/.
-FROM debian:forky
-COPY packages.sh packages.txt /opt/coppice/
+FROM debian:13
+COPY packages.sh packages.txt install_toolchain.sh /opt/coppice/
 # apt's lists stay, because tests unpack servers from their packages without root.
 RUN /opt/coppice/packages.sh build test lint container
-# Debian has no CMake 4.4 yet.
 COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
-RUN micromamba create --yes --quiet --prefix /opt/cmake --override-channels -c conda-forge cmake=4.4
-RUN ln -s /opt/cmake/bin/cmake /opt/cmake/bin/ctest /opt/cmake/bin/cpack /usr/local/bin/
+RUN /opt/coppice/install_toolchain.sh
 ARG USER_ID=1000
 RUN id developer 2>/dev/null || useradd --create-home --shell /bin/bash --uid "$USER_ID" developer
 # A new volume gets the owner of the folder on which it is mounted.

@@ -20,7 +20,7 @@ fi
 # shellcheck source=tests/systems/private_apt.sh
 . tests/systems/private_apt.sh
 
-suite=$(sed -n 's/^FROM debian://p' cmake/container/Dockerfile)  # which has the libraries of g++ 16
+suite=forky  # the first Debian with the libraries of g++ 16
 folder=$PWD/build/systems/arm64
 sysroot=$folder/sysroot build=$folder/build
 # A test that starts its own program again does so through COPPICE_EMULATOR.

@@ -1,6 +1,6 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
-# container.sh COMMAND...: executes the instructions of the development container in a Debian root,
+# container.sh COMMAND...: executes the instructions of the development container in a Debian 13 root,
 # without an image builder, and then runs the command as the container would. That is as an ordinary
 # user without sudo, in a copy of the source that has no .git, and with a read-only /run/lock.
 # COPPICE_SUITE selects another Debian than the definition's, such as `sid`.
@@ -17,7 +17,8 @@ follow_definition() {
   while read -r -u 3 instruction rest; do
     read -ra words <<<"$rest"
     case $instruction in
-      '' | '#' | FROM | CMD) ;;
+      '' | '#' | CMD) ;;
+      FROM) [ "$rest" = debian:13 ] || { echo "the Dockerfile starts from $rest" && return 1; } ;;
       COPY) [[ $rest == --from=*/micromamba:* ]] ||  # debian.sh provides that of this machine
         (cd cmake && mkdir -p "${words[-1]}" && cp "${words[@]}") ;;
       RUN) (cd "$folder" && runuser -u "$user" -- sh -c "$rest") ;;
@@ -34,7 +35,5 @@ follow_definition() {
   exec runuser -u "$user" -- "${entrypoint[@]}" "$@"
 }
 
-here=$(dirname "$0")
-suite=${COPPICE_SUITE:-$(sed -n 's/^FROM debian://p' "$here/../../cmake/container/Dockerfile")}
-exec "$here/debian.sh" "$suite" \
+exec "$(dirname "$0")/debian.sh" "${COPPICE_SUITE:-trixie}" \
   bash -euc "$(declare -f follow_definition); follow_definition \"\$@\"" bash "$@"

@@ -1,9 +1,9 @@
 #!/bin/bash
 # SPDX-License-Identifier: BSD-3-Clause
-# debian.sh SUITE COMMAND...: runs a command in this checkout on another Debian, `forky` say, which
+# debian.sh SUITE COMMAND...: runs a command in this checkout on another Debian, `trixie` say, which
 # it makes below build/systems/SUITE with debootstrap, from the mirror that this machine uses:
 #
-#   tests/systems/debian.sh forky cmake/packages.sh build
+#   tests/systems/debian.sh trixie cmake/packages.sh build
 #
 # The checkout is copied into it each time; what was built there stays.
 # shellcheck disable=SC2016 # what apt and the inner shell expand
