@@ -20,9 +20,16 @@ esac
 """
 
 
+def program_of(pid: int) -> Path | None:
+    try:
+        return Path(f"/proc/{pid}/exe").readlink()
+    except OSError:  # the process has ended
+        return None
+
+
 def node_process(cluster: Launched, node: str) -> Path:
     """Waits until `up` publishes the node itself, which `kill` and `chaos` then signal."""
-    eventually(lambda: require(Path(f"/proc/{cluster.pid_of(node)}/exe").resolve() == PROGRAM,
+    eventually(lambda: require(program_of(cluster.pid_of(node)) == PROGRAM,
                                f"the published process of {node} is not the node"))
     return Path(f"/proc/{cluster.pid_of(node)}")
 
