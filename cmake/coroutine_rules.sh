@@ -65,8 +65,8 @@ not_alone() {
     grep -nw co_await | cut -d : -f 1
 }
 
-# The lines whose co_await is inside a braced initialiser or a lambda capture, or else shares its
-# full expression with ?:, && or ||. An expression may span lines, so each open bracket collects what
+# The lines whose co_await is inside a braced initialiser, a lambda capture or the range of a
+# `for`, or else shares its full expression with ?:, && or ||. An expression may span lines, so each open bracket collects what
 # it contains. The end of a full expression clears that, so only an initialiser closes with an await.
 in_unsafe_expression() {
   sed -E "s/'([^'\\\\]|\\\\.)'/0/g" "$1" | without_strings - | awk '
@@ -79,6 +79,7 @@ in_unsafe_expression() {
       awaits[++depth] = ""
       branches[depth] = 0
       is_control[depth] = token == "(" && previous ~ /^(if|constexpr|for|while|switch|catch)$/
+      is_for[depth] = token == "(" && previous == "for"
       is_capture = token == "[" && (previous !~ /[])A-Za-z0-9_]$/ || previous ~ /^(co_.*|return)$/)
       initialises[depth] = token == "{" || is_capture
     }
@@ -94,7 +95,7 @@ in_unsafe_expression() {
     {
       rest = $0
       gsub(/auto[ \t]*&&|[A-Za-z0-9_>]&& /, "T ", rest)  # references, not operators
-      while (match(rest, /[A-Za-z0-9_]+|&&|\|\||\/[*\/]|\*\/|[^ \t\r]/)) {
+      while (match(rest, /[A-Za-z0-9_]+|&&|::|\|\||\/[*\/]|\*\/|[^ \t\r]/)) {
         token = substr(rest, RSTART, RLENGTH)
         rest = substr(rest, RSTART + RLENGTH)
         if (in_comment || token == "/*") {
@@ -104,6 +105,7 @@ in_unsafe_expression() {
         if (token == "//") break
         if (token == "co_await") awaits[depth] = awaits[depth] NR "\n"
         else if (token ~ /^(\?|&&|\|\||and|or)$/) branches[depth] = 1
+        else if (token == ":" && is_for[depth]) branches[depth] = 1
         else if (token == ";") end_expression()
         else if (index("([{", token)) open_bracket(token)
         else if (index(")]}", token) && depth > 0) close_bracket()
@@ -155,6 +157,7 @@ A co_await must not share an expression with ?:, && or ||, because g++ can then 
 that it has to skip. Move the operator or the co_await into a statement of its own.
 A co_await must not be inside a braced initialiser or a lambda capture, because g++ leaks the
 earlier elements if the actor ends during the wait. Await into a variable first.
+Do the same for the range of a `for` loop, which g++ miscompiles in C++23.
 END
 cat <<'END'
 

@@ -442,7 +442,7 @@ void print(const char* construct, bool right) {
 }
 
 /// The part of a construct that a rule for g++ refuses.
-enum class hazard { none, initialiser, conditional };
+enum class hazard { none, initialiser, conditional, range };
 
 bool is_allowed_here([[maybe_unused]] hazard what) {
 #ifdef __clang__
@@ -506,7 +506,7 @@ constexpr construct restricted[] = {
     {"f(b && co_await a)", &short_circuit_as_an_argument, hazard::conditional},
     {"while (b && co_await a)", &short_circuit_in_a_loop, hazard::conditional},
     {"object = b ? co_await a : other", &choice_in_an_assignment, hazard::conditional},
-    {"for (auto& x : f(co_await a))", &await_in_a_range},
+    {"for (auto& x : f(co_await a))", &await_in_a_range, hazard::range},
 };
 
 }  // namespace

@@ -350,14 +350,19 @@ TEST_CASE("CAF's event-based actors, blocking actors and delayed messages run un
           doctest::skip(under_thread_sanitizer)) {
   coppice::system system{{.workers = 2}};
   caf::actor_system& caf_system = coppice::caf_system(system);
+  // With an argument, because without one CAF's spawn dereferences null.
+  const auto spawn_caf = [&caf_system]<class Body>(Body body) {
+    using self_type = std::conditional_t<std::is_invocable_v<Body, caf::blocking_actor*>,
+                                         caf::blocking_actor, caf::event_based_actor>;
+    return caf_system.spawn([body](self_type* self, int) { return body(self); }, 0);
+  };
   SUBCASE("requests between event-based actors and from a scoped one") {
-    const caf::actor adder = caf_system.spawn([](caf::event_based_actor*) -> caf::behavior {
+    const caf::actor adder = spawn_caf([](caf::event_based_actor*) -> caf::behavior {
       return {[](int a, int b) { return a + b; }};
     });
-    const caf::actor front =
-        caf_system.spawn([adder](caf::event_based_actor* self) -> caf::behavior {
-          return {[self, adder](int a) { return self->delegate(adder, a, 1); }};
-        });
+    const caf::actor front = spawn_caf([adder](caf::event_based_actor* self) -> caf::behavior {
+      return {[self, adder](int a) { return self->delegate(adder, a, 1); }};
+    });
     caf::scoped_actor self{caf_system};
     int sum = 0;
     for (int i = 0; i < 200; ++i)
@@ -370,7 +375,7 @@ TEST_CASE("CAF's event-based actors, blocking actors and delayed messages run un
     self->wait_for(front, adder);
   }
   SUBCASE("a busy one gives way to others") {
-    const caf::actor busy = caf_system.spawn([](caf::event_based_actor* self) -> caf::behavior {
+    const caf::actor busy = spawn_caf([](caf::event_based_actor* self) -> caf::behavior {
       self->send(self, 1);
       return {[self](int n) { self->send(self, n + 1); }};
     });
@@ -380,7 +385,7 @@ TEST_CASE("CAF's event-based actors, blocking actors and delayed messages run un
   }
   SUBCASE("a blocking one, on its own thread") {
     const auto seen = std::make_shared<tally>();
-    const caf::actor blocking = caf_system.spawn([seen](caf::blocking_actor* self) {
+    const caf::actor blocking = spawn_caf([seen](caf::blocking_actor* self) {
       for (int i = 0; i < 3; ++i) self->receive([&](int) { seen->add(); });
     });
     for (int i = 0; i < 3; ++i) caf::anon_send(blocking, i);
@@ -389,7 +394,7 @@ TEST_CASE("CAF's event-based actors, blocking actors and delayed messages run un
   }
   SUBCASE("delayed messages to oneself, while all else sleeps") {
     const auto seen = std::make_shared<tally>();
-    caf_system.spawn([seen](caf::event_based_actor* self) -> caf::behavior {
+    spawn_caf([seen](caf::event_based_actor* self) -> caf::behavior {
       self->delayed_send(self, 5ms, 3);
       return {[self, seen](int left) {
         seen->add();
@@ -400,7 +405,7 @@ TEST_CASE("CAF's event-based actors, blocking actors and delayed messages run un
     CHECK(seen->wait_for(3));
   }
   SUBCASE("a request that nobody answers times out") {
-    const caf::actor mute = caf_system.spawn([](caf::event_based_actor* self) -> caf::behavior {
+    const caf::actor mute = spawn_caf([](caf::event_based_actor* self) -> caf::behavior {
       const auto kept = std::make_shared<caf::response_promise>();
       return {[self, kept](int) { *kept = self->make_response_promise(); }};
     });
