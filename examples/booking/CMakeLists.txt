@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 cmake_minimum_required(VERSION 4.4)
 project(booking LANGUAGES CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and the scan costs time
 
 set(COPPICE_GIT_URL "" CACHE STRING "Build Coppice from this repository; empty: use the installed one")
 set(COPPICE_GIT_TAG main CACHE STRING "Its branch, tag or commit")

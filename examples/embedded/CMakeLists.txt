@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 cmake_minimum_required(VERSION 4.4)
 project(embedded LANGUAGES CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # there are none, and the scan costs time
 
 if(NOT TARGET coppice::runtime_core)  # it exists in Coppice's own tree
   find_package(coppice REQUIRED COMPONENTS runtime_core)

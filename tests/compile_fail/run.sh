@@ -63,7 +63,7 @@ for ((i = 1; i <= last; ++i)); do
   elif first=$(grep -m1 'error: ' <<<"$said") && [[ $first != *"coppice: "*"$expected"* ]]; then
     complain "$compiler: case $i: the first error is not ours; expected: $expected" \
       "$(grep 'error: ' <<<"$said")"
-  elif [[ $heading == *"// expect only: "* && $(grep -c 'error: ' <<<"$said") != 1 ]]; then
+  elif [[ $heading == *"// expect only: "* && $(grep -c '^[^ ].*error: ' <<<"$said") != 1 ]]; then  # g++ indents an error's reasons
     complain "$compiler: case $i: further errors follow ours" "$(grep 'error: ' <<<"$said")"
   fi
   while read -r text; do

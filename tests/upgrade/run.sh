@@ -30,7 +30,7 @@ build_release() {
   mkdir "$source"
   git -C "$root" archive "$commit" | tar -x -C "$source"
   quietly cmake -S "$source" --preset release -DCOPPICE_EXAMPLES=OFF -DCOPPICE_BENCH=OFF \
-    -DCMAKE_CXX_FLAGS_RELEASE=-O0
+    -DCMAKE_CXX_COMPILER="$release_compiler" -DCMAKE_CXX_FLAGS_RELEASE=-O0
   quietly cmake --build "$source/build/release" --parallel "$jobs"
   # The rename keeps an interrupted installation from being reused.
   quietly cmake --install "$source/build/release" --prefix "$source/installed"
@@ -68,7 +68,7 @@ rm -rf "$work/current"
 quietly cmake --build "$build" --parallel "$jobs" \
   --target coppice_{command,runtime_testing,shared_testing,etcd,postgresql,rabbitmq,kafka}
 quietly cmake --install "$build" --prefix "$work/current"
-in_parallel "$jobs" 'compile released released' 'compile current current' \
+in_parallel "$jobs" "CXX=$release_compiler compile released released -std=c++20" 'compile current current' \
   'compile appended current -DAPPENDED_FIELD'
 [ "${2:-}" != --build-only ] || exit 0
 
