@@ -78,7 +78,7 @@ void cluster_shell::send_gossip(peer& p, const gossip& g) {
 void cluster_shell::track_optional_peers(time_point at) {
   for (const auto& p : peers_) {
     p->absent = optional_peers_->is_absent(p->index, at);
-    p->machine->keep_dialling(!p->absent || p->has_other_protocol, at);
+    p->machine->keep_dialling(!p->absent || protocols_.may_have_conflict(p->index), at);
     carry_out(*p);
     // The only dial may have failed in its handshake, which fails no request.
     const bool is_given_up = p->absent && !p->machine->in_session() && !p->machine->is_connecting();

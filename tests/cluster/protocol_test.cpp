@@ -41,6 +41,20 @@ TEST_CASE("a node serves while its peers are silent, and gives way when they ret
   }
 }
 
+TEST_CASE("a silent peer that has shown another protocol keeps a node from being established") {
+  for (const bool is_optional : {false, true}) {
+    protocol_conflicts node{2};
+    node.on_refusal(0);
+    node.on_refusal(1);
+    node.on_silence(0, is_optional);
+    node.on_stopped(1);
+    node.on_silence(0, is_optional);
+    CHECK_FALSE(node.is_established());
+    node.on_stopped(0);
+    CHECK(node.is_established());
+  }
+}
+
 TEST_CASE("an established node keeps serving when a peer starts with another protocol") {
   protocol_conflicts node{2};
   node.on_session(0, false);

@@ -23,6 +23,9 @@ mkdir -p include/coppice
 ln -s "$root"/{actors,supervision,runtime,runtime/coppice.hpp,actors/version.hpp} include/coppice/
 git -C "$root" archive "$release_commit" examples | tar -x
 rm -r examples/orders
+# The build of `chat` generates this header from the files of its page.
+echo 'namespace chat { inline constexpr const char *index_html = "", *chat_css = "", *chat_js = ""; }' \
+  >examples/chat/page_files.hpp
 
 if ! find examples -name '*.cpp' | sort | grep -E -- "$pattern" >selected; then
   echo "no source matches $pattern"
@@ -31,7 +34,8 @@ fi
 
 compile() {  # compile COMPILER PATH
   local output
-  if output=$("$1" -std=c++23 -Iinclude -Iexamples -DFLEET_VERSION=2 -fsyntax-only -Wall -Wextra \
+  # -Wno-cpp: with clang, doctest includes the obsolete <ciso646>.
+  if output=$("$1" -std=c++23 -Wno-cpp -Iinclude -Iexamples -DFLEET_VERSION=2 -fsyntax-only -Wall -Wextra \
     -Werror "$2" 2>&1); then
     echo "ok      $1 $2"
   else
