@@ -14,7 +14,10 @@ fatal() {
 packages() { cmake/packages.sh "$@" || exit 1; }
 
 configure() {  # configure PRESET
-  local fresh=()
+  local fresh=() version
+  version=$(cmake --version 2>/dev/null | awk 'NR == 1 { print $3 }')
+  printf '4.4\n%s\n' "$version" | sort --check=quiet --version-sort ||
+    fatal "Coppice needs CMake 4.4, and found ${version:-none}; docs/platforms.md says how to install it"
   # CMake that finds another compiler in a preset would forget what else the preset says.
   cmp -s CMakePresets.json "build/$1/presets" 2>/dev/null || fresh=(--fresh)
   cmake --preset "$1" "${fresh[@]}" >/dev/null && cp CMakePresets.json "build/$1/presets"

@@ -65,9 +65,10 @@ not_alone() {
     grep -nw co_await | cut -d : -f 1
 }
 
-# The lines whose co_await is inside a braced initialiser, a lambda capture or the range of a
-# `for`, or else shares its full expression with ?:, && or ||. An expression may span lines, so each open bracket collects what
-# it contains. The end of a full expression clears that, so only an initialiser closes with an await.
+# The lines whose co_await is inside a braced initialiser, a lambda capture or the range of a `for`,
+# or else shares its full expression with ?:, && or ||. An expression may span lines, so each open
+# bracket collects what it contains. The end of a full expression clears that, so only an initialiser
+# closes with an await.
 in_unsafe_expression() {
   sed -E "s/'([^'\\\\]|\\\\.)'/0/g" "$1" | without_strings - | awk '
     function end_expression() {

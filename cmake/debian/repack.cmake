@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# CPack adds scripts that call ldconfig, where Debian policy wants only the trigger. This removes them.
-# It also makes the file of triggers executable.
+# Corrects two breaches of Debian policy by CPack: it adds scripts that call ldconfig, where the trigger
+# is enough, and it makes the file of triggers executable.
 
 foreach(package IN LISTS CPACK_PACKAGE_FILES)
   set(content ${package}.content)
