@@ -11,8 +11,9 @@ cp -r "$2"/{dev,.ci,CMakePresets.json} "$scratch/source/"
 ln -s "$(type -P true)" "$scratch/source/cmake/packages.sh"
 cat >"$scratch/bin/cmake" <<'END'
 #!/bin/bash
-[ "$1" != "${failing_step:-}" ] || exit 1
+[ "$1" != "${failing_step:-}" ] || { echo "cmake $1 has failed" && exit 1; }
 case $1 in
+  --version) if [ -n "${version:-}" ]; then echo "cmake version $version"; else "$real_cmake" "$1"; fi ;;
   --preset) mkdir -p "build/$2" && cp "$built/CMakeCache.txt" "build/$2/" ;;
   --install) exec "$real_cmake" --install "$built" "${@:3}" ;;
 esac
@@ -38,9 +39,11 @@ expect 2 'takes one folder' one two
 expect 2 'and a folder' --sanitize thread
 expect 2 "'thread' or 'address'" --sanitize memory prefix
 expect 2 'takes one folder' --sanitize thread ''
-[ ! -e ../source/build ] || fail "a refused prefix has started a build"
-failing_step=--build expect 1 'Building' unbuilt
+version=3.25.1 expect 1 'needs CMake 4.4, and found 3.25.1' unbuilt
+[ ! -e ../source/build ] || fail "a build has started after a refusal"
+version=4.10.0 failing_step=--build expect 1 'cmake --build has failed' unbuilt
 failing_step=--build expect 1 'Building in build/sanitize-address' --sanitize address unbuilt
+[[ $output == *'cmake --build has failed' ]] || fail "the sanitized build has failed for another reason"
 [ ! -e unbuilt ] || fail "a failed build was installed"
 failing_step=--install expect 1 'is incomplete' uncopied
 
