@@ -59,7 +59,7 @@ class Agency:
     def held_seats(self) -> dict[str, int]:
         held: dict[str, int] = {}
         for name in FLIGHTS:
-            flight = json.loads(self.cluster.coppice("state", "get", "flights", name, "--json"))["state"]
+            flight = self.cluster.coppice_json("state", "get", "flights", name)["state"]
             seats = list(flight["held"].values())
             assert len(set(seats)) == len(seats) <= flight["seats"], f"a seat is sold twice: {flight}"
             held.update(flight["held"])

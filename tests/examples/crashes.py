@@ -1,6 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """Crash reports, the quarantine and overdue handlers, with real signals."""
-import json
 import os
 import re
 import signal
@@ -23,7 +22,7 @@ def post(cluster: Launched, path: str, node: int = 0) -> str:
 def reports(cluster: Launched, count: int) -> Any:
     """Waits until so many processes have crashed, and all nodes are back."""
     def listed() -> Any:
-        return json.loads(cluster.coppice("crashes", "--json").splitlines()[-1])["crashes"]
+        return cluster.coppice_json("crashes")["crashes"]
     eventually(lambda: require(len(re.findall("killed by SIG|exit code", cluster.log())) >= count, "it lives"))
     eventually(cluster.check_healthy)
     eventually(lambda: require([r["resolved"] for r in listed()] == [True] * count, str(listed())))

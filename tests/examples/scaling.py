@@ -84,7 +84,7 @@ def killed_under_load() -> None:
 
 def absent_and_lost() -> None:
     with Launched(BUILD, SERVICE, (1, 6)) as cluster:
-        require("store" in json.loads(cluster.coppice("status", "--json")), "the store is not used")
+        require("store" in cluster.coppice_json("status"), "the store is not used")
         require("the store" in cluster.log(), "one node of a range must share its store")
         require("1 to 6 nodes, not 7" in cluster.coppice("scale", "node", "7", code=2), "no limit")
         require("it has node" in cluster.coppice("scale", "nod", "2", code=2), "no hint")

@@ -19,9 +19,10 @@ COPPICE, ORDERS = BUILD / "runtime/coppice", BUILD / "examples/orders/orders"
 
 
 def coppice(cluster: Cluster, *arguments: str, code: int = 0, prints: str = "") -> str:
+    """Returns the standard output. `prints` may also be on the standard error."""
     done = subprocess.run([COPPICE, *arguments], cwd=cluster.folder, text=True, timeout=DEADLINE,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
-    require(done.returncode == code and prints in done.stdout,
+                          capture_output=True, check=False)
+    require(done.returncode == code and prints in done.stdout + done.stderr,
             f"coppice {arguments} should print '{prints}' and exit with {code}: {done}")
     return done.stdout
 
@@ -68,11 +69,14 @@ def outages() -> None:
         coppice(cluster, "status", code=1, prints="no store answers")
         cluster.start_store(COPPICE)
         eventually(cluster.check_ready)
+        # `state get` must print valid JSON also while messages wait for the key.
+        eventually(lambda: coppice(cluster, "queue", "pause", "reservations"))
         ship(cluster.nodes[0], range(12))
         keys = coppice(cluster, "state", "list", "accounts", "--prefix", "c1")
         require(keys == "c1\nc10\nc11\n", f"wrong keys: {keys}")
-        state = json.loads(coppice(cluster, "state", "get", "stock", "tea"))
+        state = json.loads(coppice(cluster, "state", "get", "stock", "tea", prints="Incoming"))
         require(988 in state.values(), f"wrong state: {state}")
+        coppice(cluster, "queue", "resume", "reservations")
         coppice(cluster, "state", "get", "stock", "rum", code=1, prints="has no state")
         coppice(cluster, "state", "list", "inbox", code=1, prints="accounts, orders, stock")
 

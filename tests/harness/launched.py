@@ -75,6 +75,14 @@ arguments = {json.dumps(["--listen", f"127.0.0.1:{{{self.door}+n}}", *arguments]
                 f"coppice {' '.join(arguments)} exited with {child.returncode}:\n{output}")
         return output
 
+    def coppice_json(self, *arguments: str) -> Any:
+        """Runs a command with `--json`, which must succeed. Only its standard output is JSON."""
+        done = subprocess.run([self.command, *arguments, "--json"], cwd=self.folder, text=True,
+                              env=self.environment, capture_output=True, timeout=3 * DEADLINE,
+                              check=False)
+        require(done.returncode == 0, f"coppice {' '.join(arguments)} has failed: {done}")
+        return json.loads(done.stdout)
+
     def check_healthy(self) -> None:
         status = self.coppice("status")
         require(not re.search("suspect|unreachable|unknown|left(?! out)", status), status)
