@@ -28,7 +28,7 @@ real_time_files(actors codec_peers coroutine_constructs deferred_work eventually
 real_time_files(cluster attacks cluster configuration crowds liveness_suspended members silent
                 supervisor_calls channel_threads registry_threads)
 real_time_files(command backup bring_up failure_views load modes output pids remote store
-                store_check store_faults tail up whole_nodes identity protocol)
+                store_check store_faults tail up whole_nodes identity protocol build_check)
 real_time_files(config kafka mutation)
 real_time_files(dashboard nodes)
 real_time_files(durable cluster durable)

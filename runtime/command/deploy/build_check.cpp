@@ -221,8 +221,6 @@ std::set<std::string> build_check::rollback_obstacles(const std::vector<std::str
     // The node has not described its build, which is presumably that of a peer.
     for (const detail::build_description& build : plan_.running)
       all.merge(newly_unreadable(plan_.stored, now.stored, build));
-    if (plan_.running.empty())
-      all.insert(found_.prevents_rollback.begin(), found_.prevents_rollback.end());
   }
   return all;
 }
