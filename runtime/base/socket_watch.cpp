@@ -16,8 +16,8 @@ void socket_watch::watch(int socket) {
   if (!io_) return;
   const int copy = ::fcntl(socket, F_DUPFD_CLOEXEC, 0);
   boost::asio::post(*io_, [self = shared_from_this(), io = io_, copy] {
-    self->socket_.reset();
     if (copy >= 0) self->socket_.emplace(*io, copy);
+    else self->socket_.reset();
   });
 }
 

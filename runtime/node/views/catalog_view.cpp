@@ -132,13 +132,16 @@ result<bool> api_view::refresh_catalog(const std::string& id, bool is_first_step
 
 result<void> api_view::erase_state(const std::string& group, const std::string& key,
                                    bool only_reloads) {
-  const result<done> erased =
-      only_reloads ? result<done>{done{}}
-                   : ask_editor(detail::erase_record{group, key}, 1U << shard_of_actor(group, key));
+  result<void> outcome;
+  if (!only_reloads) {
+    const result<done> erased =
+        ask_editor(detail::erase_record{group, key}, 1U << shard_of_actor(group, key));
+    if (!erased) outcome = erased.error();
+  }
   // After a timeout it may have been erased too.
   detail::reload_actor(detail::core_of(*of_.home), group, key);
   of_.catalog.compare_again();
-  return erased ? result<void>{} : erased.error();
+  return outcome;
 }
 
 }  // namespace coppice
