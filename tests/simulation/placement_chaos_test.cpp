@@ -173,10 +173,14 @@ class play {
               std::to_string(each.node) + " without a reason");
     }
   }
-  /// The node of the durable singleton; empty while a substitute may answer.
+  /// The node of the durable singleton; empty while a substitute may answer. One node's bypass is
+  /// enough for that, because a holder that has paused passes it on to all others.
   std::optional<std::uint32_t> settled_keeper() {
     const std::uint32_t host = c_.host_of(durable_singleton);
-    if (std::ranges::any_of(run_[0].cluster().members(), &member::bypassed)) return std::nullopt;
+    for (std::size_t node = 0; node < node_count; ++node)
+      if (run_[node].running() &&
+          std::ranges::any_of(run_[node].cluster().members(), &member::bypassed))
+        return std::nullopt;
     return host;
   }
   bool has_joiner_taken(const instance& old) {
