@@ -64,8 +64,10 @@ struct closing_site {
       api.get<http::request>("/held", pages);
       api.socket<count_held>("/socket", pages);
       const ref<http::request> router = top.add<http::router>("api", api), plain = pages;
-      listener = top.add<http::listener>({.id = "listener", .shutdown = 600s}, options,
-                                         has_router ? router : plain);
+      // Temporary, so that no restart follows `begin_stop`.
+      listener = top.add<http::listener>(
+          {.id = "listener", .restart = restart::temporary, .shutdown = 600s}, options,
+          has_router ? router : plain);
     });
     tree->wait_until_up(60s).value();
     address = outside{home}.ask(listener, http::get_listener_state{}, 60s).value().address;
@@ -102,7 +104,7 @@ struct closing_site {
   }
   detail::cell& listener_cell() const { return *detail_ref::get(listener); }
   void begin_stop() const {
-    listener_cell().stop(exit_reason::shutdown(), listener_cell().deadline_in(600'000), true);
+    listener_cell().stop(exit_reason::shutdown(), listener_cell().deadline_in(600'000));
     REQUIRE(tools::eventually([&] { return !tools::peer{address}.connected(); }));
   }
   bool counts(const char* name, int expected) {
