@@ -16,7 +16,7 @@ namespace coppice {
 namespace detail {
 
 /// Puts a continuation in a wait's place.
-void hand_over(waiting& from, waiting& to) noexcept;
+void move_wait(waiting& from, waiting& to) noexcept;
 /// Deletes a wait's answer, if it has one.
 void drop_answer(waiting& w) noexcept;
 
@@ -101,7 +101,7 @@ class [[nodiscard]] asked : private detail::waiting {
       return;
     }
     auto* next_step = new detail::continuation<E, F>(std::move(f), *here);
-    detail::hand_over(*this, *next_step);
+    detail::move_wait(*this, *next_step);
   }
   template <detail::task_continuation<reply> F>
   [[deprecated("coppice: a coroutine passed to `then` never runs; co_await the ask instead")]] void

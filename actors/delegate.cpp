@@ -59,19 +59,11 @@ trace_span* delegation::span_for(const request& original) noexcept {
   return original.trace && original.trace->has_context() ? original.trace.get() : nullptr;
 }
 
-delegation::~delegation() {
-  if (owner_) --owner_->find_ownership()->delegated;
-}
+delegation::~delegation() = default;
 
 void delegation::send(cell& from, cell* to, request* x, const request& original) noexcept {
   x->from(this);
-  const bool is_for_descendant = is_owned_by(to, from);
-  is_for_child_ = is_for_descendant || (to && to->is_owned());
-  if (!from.is_owned() && is_for_descendant) {
-    owner_ = cell_ptr{&from};
-    from.find_ownership()->last_delegated_at = from.now();
-    ++from.find_ownership()->delegated;
-  }
+  is_for_child_ = is_owned_by(to, from) || (to && to->is_owned());
   const std::optional<error> why = prepare_delegation(from, to, *x, original);
   if (!why) {
     const cell_ptr doubtful{waits_for(*to, *x) ? to : nullptr};
@@ -93,10 +85,6 @@ void delegation::answered(request* x) noexcept {
   due = &replies;
   while (auto* const reply = static_cast<request*>(replies.pop())) {
     const scoped_delete<delegation> sink{static_cast<delegation*>(reply->sink())};
-    // The system of an owner that has ended may be destroyed.
-    if (const cell* const owner = sink.object->owner_.get();
-        owner && owner->state() == cell_state::running)
-      owner->find_ownership()->last_delegated_at = owner->now();
     // A child is often spawned for this very request, which may be what has made its start fail.
     if (sink.object->is_for_child_ && reply->status == errc::gone && !reply->may_have_run())
       reply->stage = request_stage::begun;

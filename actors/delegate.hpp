@@ -29,7 +29,6 @@ class delegation : public answer_sink, public pool_allocated {
   virtual void pass_on(request& reply) noexcept = 0;
 
   bool is_for_child_ = false;  ///< the receiver is an owned child
-  cell_ptr owner_;  ///< the forwarder, if the receiver is its descendant
 };
 
 template <class E>

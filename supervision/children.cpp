@@ -165,11 +165,6 @@ cell_ptr make_child(cell& parent, const actor_type& type, factory_ref made_by,
                     const child_options& spec, std::string_view id, std::uint32_t index,
                     bool made_once, milliseconds max_wait) {
   if (nearest_owner(parent)) owned_depth::of(parent).of_child(id).check(parent).value();
-  // Only a child with `stopping` needs its time after the node has waited for mailboxes.
-  if (type.stopping && spec.kind != child_kind::supervisor)
-    context_of(parent).note_shutdown(spec.shutdown == infinity
-                                         ? tick{std::numeric_limits<std::uint32_t>::max()}
-                                         : spec.shutdown.deadline().count());
   cell_options options = options_for(spec);
   options.max_wait_ms = static_cast<std::uint32_t>(max_wait.count());
   options.keeps_arguments = !made_once;

@@ -345,6 +345,7 @@ void decision::stop_child(child_index child, actions& out) {
   action& a = add_to(out, action::kind::stop, child, r.incarnation);
   a.which = r.armed;
   a.after = limited ? how.deadline() : spec_.stuck_limit;
+  a.drop_mailbox = phase_ != phase::up && (phase_ != phase::stopping || !end_.reason.clean());
   a.reason = exit_reason::shutdown();
 }
 

@@ -85,7 +85,7 @@ struct action {
   kind what;
   deadline_kind which = deadline_kind::none;
   report_context about = report_context::progress;
-  bool drop_mailbox = false;
+  bool drop_mailbox = false;  ///< stop: it is part of a restart, and does not wait for the mailbox
   bool late = false;  ///< kill
   bool running = false;  ///< answer: the child runs; if not it has declined to
   errc code{};  ///< answer: zero is success
@@ -94,6 +94,11 @@ struct action {
   call_id call = no_call;
   std::chrono::milliseconds after{0};
   exit_reason reason{};
+
+  /// For a stop: the child's time, which is practically endless if it has no limit.
+  std::int64_t shutdown_ms() const noexcept {
+    return which == deadline_kind::shutdown ? after.count() : std::int64_t{1} << 32;
+  }
 };
 
 /// One failure that called for a restart.

@@ -12,6 +12,8 @@ template struct wire_record<terminate_child>;
 template struct wire_record<restart_child>;
 template struct wire_record<delete_child>;
 template struct wire_record<stored_message>;
+template struct wire_record<placement_check>;
+template struct wire_record<transfer_page>;
 
 dispatch_result dispatch_to_group(void* object, node* x, cell& here) {
   return group::events<handlers>::dispatch<group>(object, x, here);

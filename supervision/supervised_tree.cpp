@@ -140,13 +140,14 @@ std::optional<exit_reason> supervised_tree::wait_until_ended(milliseconds deadli
 }
 
 void supervised_tree::request_stop(exit_reason why) {
-  detail_ref::get(impl_->root)->stop(std::move(why), 0);
+  detail_ref::get(impl_->root)->stop(std::move(why), 0, false, detail::longest_wait.count());
 }
 
 std::optional<exit_reason> supervised_tree::stop(milliseconds deadline) {
   // Killing takes time too: a tenth of the deadline is left for it.
   const milliseconds for_kill = std::max(deadline / 10, milliseconds{1});
-  request_stop();
+  detail_ref::get(impl_->root)
+      ->stop(exit_reason::shutdown(), 0, false, (deadline - for_kill).count() / 2);
   if (auto why = wait_until_ended(deadline - for_kill)) return why;
   detail_ref::get(impl_->root)->kill(exit_reason::killed());
   return wait_until_ended(for_kill);

@@ -324,7 +324,8 @@ void supervisor::carry_out(action& a) {
       arm(a);
       break;
     case action::kind::stop:
-      cell_of(a.child).stop(std::move(a.reason), 0, dynamic_ != nullptr);
+      cell_of(a.child).stop(std::move(a.reason), 0, dynamic_ != nullptr,
+                            a.drop_mailbox ? 0 : cell_->mailbox_time_for(a.shutdown_ms()));
       arm(a);
       break;
     case action::kind::kill:

@@ -51,7 +51,7 @@ batch(actors outside deferred_work stress missing_threads own_thread eventually 
 
 batch(supervision placement_rules last_messages backoff_model budget choice decision guard_rules
       id_index plan spec verdict owned_children owned_page postpone long_chain burst spawn_subtree
-      clock_entries ranking singleton_progress supervisor)
+      clock_entries ranking singleton_progress supervisor stop_order)
 batch(supervision address arguments auto_shutdown backoff call_order calls children dynamic feed
       failure_account group guard ignore restart shutdown subtree supervision_otp tree mode overload
       pending_asks pool_scaling)
@@ -130,6 +130,7 @@ batch(simulation modes outbox overload contested_queue quarantine announcement d
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model hand_over
       ill_replicas false_alarm forwarder accessors connection_crashes outside memory_store
       testing_page)
+batch(simulation moving_work live_actors placement_stress queue_move keys_in_use)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers uploader progress alarm_table

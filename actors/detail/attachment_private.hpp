@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/cell.hpp>
 
 #include <memory>
+#include <optional>
 #include <utility>
 
 namespace coppice::detail {
@@ -22,8 +23,14 @@ class attachment {
   /// pending for good, so the attachment must have the actor killed.
   virtual bool may_resume() noexcept { return true; }
   /// The first attachment is asked before a running actor stops. If it returns true, the actor goes
-  /// on, and the attachment must repeat the stop later.
-  virtual bool defers_stop(const exit_reason&) noexcept { return false; }
+  /// on, and the attachment must repeat the stop later. `due`: the end of the stop's time, or zero.
+  virtual bool defers_stop(const exit_reason&, tick /*due*/) noexcept { return false; }
+  /// Whether the actor would lose something if it were passivated.
+  virtual bool is_in_use() const noexcept { return false; }
+  bool is_any_in_use() const noexcept { return is_in_use() || (next_ && next_->is_any_in_use()); }
+  /// The first attachment is asked before its actor moves. If it answers, only that and the open
+  /// turns count.
+  virtual std::optional<bool> has_work() noexcept { return std::nullopt; }
   /// Whether it does nothing for its actor outside the actor's handlers.
   virtual bool is_passive() const noexcept { return false; }
   bool are_later_ones_passive() const noexcept {

@@ -5,7 +5,6 @@
 
 #include <array>
 #include <atomic>
-#include <chrono>
 #include <cstdint>
 #include <string_view>
 
@@ -20,11 +19,6 @@ class attempt_gate {
   using slot = std::uint8_t;
   /// `name`: of a queue, or of one of its partitions.
   slot slot_of(std::string_view name) noexcept;
-
-  /// The part of a node's stop deadline that running jobs get. The rest is for the tree.
-  static constexpr std::chrono::milliseconds share_of(std::chrono::milliseconds deadline) noexcept {
-    return deadline - deadline / 6;
-  }
 
   /// Counts attempts that are running, or waiting on another node.
   void count(slot queue, int change) noexcept { active_[queue] += change; }

@@ -6,8 +6,8 @@
 namespace coppice::detail {
 
 /// A reader whose decoded value may take 64 times the size of its encoding, plus 64 KiB.
-inline reader bounded_reader(std::span<const std::byte> bytes) noexcept {
-  return reader{bytes, bytes.size() * 64 + 65'536};
+inline reader bounded_reader(std::span<const std::byte> bytes, ref_port* refs = nullptr) noexcept {
+  return reader{bytes, bytes.size() * 64 + 65'536, refs};
 }
 
 inline reader bounded_reader(std::string_view bytes) noexcept {

@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/cell_private.hpp>
 
 #include <algorithm>
+#include <limits>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -28,6 +29,10 @@ constexpr std::uint32_t first_gate = 16;
 bool is_application_class(const actor_type& type) noexcept {
   return type.id && !is_library_type(type.name) && !type.proxy && !type.forwards &&
          !type.is_isolated;
+}
+
+std::uint32_t in_32_bits(tick ms) noexcept {
+  return static_cast<std::uint32_t>(std::min<tick>(ms, std::numeric_limits<std::uint32_t>::max()));
 }
 
 }  // namespace
@@ -64,7 +69,8 @@ cell::cell(core& home, const actor_type& type, const factory_type& made_by,
       has_run_(false),
       is_cleared_(false),
       continues_asks_(false),
-      is_of_application_(is_application_class(type)) {
+      is_of_application_(is_application_class(type)),
+      is_keyed_(parent && parent->type().keyed) {
   if (is_owned_ ? parent->find_ownership()->busy != nullptr : parent && parent->is_tracked())
     marks_.store(tracked, std::memory_order_relaxed);
   gate_.store(is_tracked() ? 0 : std::min(backlog_depth(), first_gate), std::memory_order_relaxed);
@@ -139,8 +145,9 @@ void cell::start(bool drop_mailbox, std::uint32_t index, bool in_order) noexcept
   if (!push_system(c)) destroy(c);
 }
 
-void cell::stop(exit_reason why, tick until, bool for_good) noexcept {
+void cell::stop(exit_reason why, tick until, bool for_good, tick mailbox_ms) noexcept {
   control_node* c = until ? new stop_node{until} : new control_node{control::stop};
+  c->index = in_32_bits(mailbox_ms);
   c->flag = for_good;
   c->reason = std::move(why);
   raise_stop_token();
@@ -155,8 +162,10 @@ void cell::kill(exit_reason why, bool for_good) noexcept {
   if (!push_system(c)) destroy(c);
 }
 
-std::stop_source cell::post_end(control what, exit_reason why, bool for_good) noexcept {
+std::stop_source cell::post_end(control what, exit_reason why, bool for_good,
+                                tick mailbox_ms) noexcept {
   auto* c = new control_node{what};
+  c->index = in_32_bits(mailbox_ms);
   c->flag = for_good;
   c->reason = std::move(why);
   std::stop_source source = mark_stop_token();
@@ -333,10 +342,10 @@ lane::outcome cell::push_at_gate(node* x) noexcept {
 
 [[gnu::noinline]] lane::outcome cell::push_tracked(node* x) noexcept {
   const cell_ptr alive{this};
-  busy_descendants& busy = tracker_of(*this);
-  busy.begin_push(*this, *x);
+  work_tracker& busy = tracker_of(*this);
+  busy.begin_push(*this);
   const lane::outcome outcome = push_behind_gate(x, true);
-  busy.end_push(*this, outcome == lane::outcome::put, this_worker.running == this);
+  busy.end_push(*this);
   return outcome;
 }
 
@@ -408,7 +417,8 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
     }
     node* x = nullptr;
     bool has_stepped = false;
-    const bool listens = state() == cell_state::running && !stop_wanted_ && !suspended_;
+    const bool listens =
+        state() == cell_state::running && !stop_wanted_ && !suspended_ && !is_frozen_;
     if (listens && !turns_ && listening_ == listening::to_all) [[likely]] {
       x = next_event_inlined();
     } else if (listens && listening_ == listening::postponing &&
@@ -431,6 +441,8 @@ bool cell::run(std::uint32_t budget, slice_work& work) {
       had_backlog_ = false;
       if (is_shedding()) [[unlikely]]
         note_idle();
+      if (extras_ && is_keyed_) [[unlikely]]
+        note_use();
       mark(nullptr);
       if (work.is_borrowed || lane_.park()) return false;
       mark(this);

@@ -36,12 +36,13 @@ class attachment;
 class ownership;
 class pending_replies;
 class reserve_share;
-struct accepted_work;
+class work_tracker;
 struct arrival_node;
 struct cell_diagnostics;
 struct core;
 struct extras;
 struct held_work;
+struct leftover;
 struct mailbox_shedding;
 struct node_queue;
 struct timer_key;
@@ -105,7 +106,6 @@ struct turn {
   turn* next = nullptr;
   turn* previous = nullptr;
   turn_kind kind = turn_kind::event;
-  bool is_accepted = false;  ///< see accepted_work_private.hpp
   bool is_late = false;  ///< it began after the actor was told to stop
   std::uint32_t open = 1;  ///< the length of the cell's list; valid only in its first turn
   running_message message;  ///< empty: it is the envelope
@@ -135,7 +135,6 @@ struct waiting {
   tick until = 0;  ///< zero: no deadline; only for what the runtime itself completes
   std::uint32_t seq = 0;  ///< zero: a pause, nobody answers
   bool complete = false;
-  bool is_accepted = false;  ///< see accepted_work_private.hpp
   request* answer = nullptr;  ///< owned; null after the deadline
   frame* waiter = nullptr;
   trace_span* span = nullptr;  ///< current during `resume`; kept alive by the continuation
@@ -193,9 +192,9 @@ class cell {
     if (outcome != lane::outcome::put) [[unlikely]]
       refused(x, outcome);
   }
-  /// Like `send` or `ask`, for a message that may belong to a backlog which the runtime has built
-  /// up. A mailbox with the default options takes at least `lane::max_capacity` of those.
-  void send_backlog(node* x) noexcept;
+  /// Like `send` or `ask`, whatever the mailbox's limits. For a message that another mailbox has
+  /// accepted already, and for the runtime's own.
+  void admit(node* x) noexcept;
   bool tell(control what, exit_reason why = {}, cell* from = nullptr) noexcept;
   /// `index`: what the parent calls it in the reports that follow. `in_order`: its end is told to
   /// the parent's mailbox as well, as `child_ended`.
@@ -210,12 +209,31 @@ class cell {
   /// Answers `x`, a credit, ahead of all events.
   void probe(request* x) noexcept;
   /// `until`: when the deadline passes the incarnation is destroyed without `stopping`.
-  /// `for_good`: its address ends with it.
-  void stop(exit_reason why, tick until, bool for_good = false) noexcept;
+  /// `for_good`: its address ends with it. `mailbox_ms`: for how long it first handles the messages
+  /// that are waiting now; with zero, neither it nor its children do.
+  void stop(exit_reason why, tick until, bool for_good = false, tick mailbox_ms = 0) noexcept;
   void kill(exit_reason why, bool for_good = false) noexcept;
   /// Sends a `stop` or a `kill` under a lock. Stop callbacks are a program's code, so the caller
   /// calls `request_stop` on the result once it has released the lock.
-  std::stop_source post_end(control what, exit_reason why, bool for_good) noexcept;
+  std::stop_source post_end(control what, exit_reason why, bool for_good, tick mailbox_ms) noexcept;
+
+  // For the group of this actor: cell_moving.cpp.
+  /// While this is on, the periodic timers of the actor and its descendants wait, unless one of
+  /// those actors holds a request in a slot.
+  void hold_ticks(bool on) noexcept { set_group_mark(holds_ticks, on); }
+  /// The next stop skips the mailbox, and the group gets a `leftover` when the address ends. False:
+  /// it has ended already.
+  bool hand_back() noexcept;
+  /// The next stop fails the actor's pending requests after half of its `shutdown` time.
+  void force() noexcept { set_group_mark(has_to_go, true); }
+  bool is_forced() const noexcept { return has_group_mark(has_to_go); }
+  /// Whether a one-time timer, a watch, a link or an attachment would end with an actor of a keyed
+  /// group. Valid while it is idle.
+  bool is_in_use() const noexcept { return has_group_mark(in_use); }
+  /// The messages that it has handled, without the ticks of periodic timers.
+  std::uint64_t uses() const noexcept;
+  /// Null: it has had neither a child nor a request in a slot, or it is not in a group.
+  work_tracker* find_tracker() const noexcept;
 
   /// E.g. `/shop/delivery/courier`.
   std::string path() const;
@@ -287,7 +305,7 @@ class cell {
   bool is_owned() const noexcept { return is_owned_; }
   /// The last incarnation of an owned child takes no further message. It stays true.
   bool is_leaving() const noexcept { return marks_.load(std::memory_order_relaxed) & leaves; }
-  /// It descends from an actor of a group, and is listed in `busy_descendants` while it has work.
+  /// It descends from an actor of a group, and is listed in its `work_tracker` while it has work.
   bool is_tracked() const noexcept { return marks_.load(std::memory_order_relaxed) & tracked; }
   /// Null: the actor has never spawned a child.
   ownership* find_ownership() const noexcept;
@@ -317,10 +335,15 @@ class cell {
   void set_ownership(std::unique_ptr<ownership> made);
   /// Whether a coroutine handler has begun and not ended.
   bool has_turns() const noexcept { return turns_ != nullptr; }
-  /// Whether the end of the address would lose a one-way message.
-  bool has_unfinished_events() noexcept;
-  /// Advances `work` past all that the actor has finished.
-  void follow(accepted_work& work) noexcept;
+  /// Whether the actor can move: it is idle or, if `is_due`, it owes no reply and has committed its
+  /// messages. It then takes no further message until `thaw`.
+  bool freeze(bool is_due) noexcept;
+  bool are_ticks_held() const noexcept;
+  /// The transfer of this actor's key takes `state` to its successor; see `inherited_state`.
+  void leave_state(std::string state);
+  void thaw() noexcept { is_frozen_ = false; }
+  /// For how long a child that this actor stops now may handle its waiting messages.
+  tick mailbox_time_for(tick shutdown_of_child) const noexcept;
   /// See postpone.hpp.
   void postpone(const event_type& event, bool on);
   /// Of the running handler. Null: there is none, or a reply slot has taken it.
@@ -341,9 +364,9 @@ class cell {
   running_message current_message() const noexcept;
   /// Destroys the waiting one-way messages with this record. They are not dead letters.
   void discard_messages(const node_type& record) noexcept;
-  /// Removes the waiting one-way messages that can go to another node. Returns their chain, oldest
-  /// first.
-  node* take_named_events() noexcept;
+  /// Removes the postponed and the waiting messages for which `wanted` holds. Returns their chain,
+  /// oldest first.
+  node* take_messages(bool (*wanted)(const node& x)) noexcept;
   /// See attachment_private.hpp.
   std::unique_ptr<attachment>& attachments();
   void request_stop(exit_reason why) noexcept;
@@ -384,7 +407,7 @@ class cell {
   void note_continuation() noexcept { continues_asks_ = continues_asks_ || turn_; }
   void await_room(cell* to, waiting& w, std::int64_t ms);
   request* detach_in_hand() noexcept;
-  /// The same for a reply slot. A keyed actor counts the request until it is answered.
+  /// The same for a reply slot. In a group, the request keeps the actor busy until it is answered.
   request* detach_for_slot() noexcept;
   /// For a dispatch that unwraps its envelope, and then owns both.
   void replace_in_hand(node* x) noexcept { in_hand_ = x; }
@@ -505,8 +528,7 @@ class cell {
   void refuse_cycles() noexcept;
 
   // Messages beyond the capacity: cell_reserve.cpp.
-  lane::outcome push_into_reserve(node* x, std::string_view& advice,
-                                  bool is_backlog = false) noexcept;
+  lane::outcome push_into_reserve(node* x, std::string_view& advice) noexcept;
   std::uint32_t messages_in_reserve() const noexcept;
   void settle_reserve() noexcept;
   void take_over_reserve(reserve_share& postponed) noexcept;
@@ -515,7 +537,23 @@ class cell {
   void complete_credit(request* x) noexcept;
   static void pass_credits(turn& ended, turn* older) noexcept;
 
-  // Requests that an ending actor waits for: cell_ending.cpp.
+  // An actor that leaves its group: cell_moving.cpp.
+  static constexpr std::uint8_t holds_ticks = 1, hands_back = 2, has_to_go = 4, has_ended = 8,
+                                in_use = 16, has_tracker = 32, has_ticked = 64;  // `group_marks_`
+  bool has_group_mark(std::uint8_t mark) const noexcept {
+    return group_marks_.load(std::memory_order_acquire) & mark;
+  }
+  void set_group_mark(std::uint8_t mark, bool on) noexcept;
+  std::shared_ptr<work_tracker> shared_tracker();
+  void fire_timers(tick at);
+  void note_use() noexcept;
+  void fail_pending_requests();
+  leftover& kept_leftover();
+  void return_leftover(const exit_reason& why) noexcept;
+
+  // A stop, and the requests that an ending actor waits for: cell_ending.cpp.
+  void on_stop(control_node& c);
+  void obey_stop(exit_reason why, tick until);
   bool has_callers_to_release() const noexcept;
   node* next_while_ending() noexcept;
   void sort_while_ending(node* first, node_queue& others) noexcept;
@@ -704,6 +742,7 @@ class cell {
   std::atomic<cell_state> state_{cell_state::down};
   std::atomic<bool> traps_{false};
   std::atomic<bool> has_timers_{false};
+  std::atomic<std::uint8_t> group_marks_{0};
   std::atomic<bool> has_diagnostics_{false};
   static constexpr std::uint8_t has_ownership = 1, has_postponed = 2, leaves = 4,
                                 hears_of_constructions = 8, tracked = 16, uses_reserve = 32,
@@ -732,6 +771,8 @@ class cell {
   bool continues_asks_ : 1;  ///< its place in a call chain does not prove that it waits
   bool had_backlog_ : 1 = false;  ///< at the last `sample_backlog`, and it was not idle since
   bool is_of_application_ : 1;
+  bool is_keyed_ : 1;  ///< its group may passivate it
+  bool is_frozen_ : 1 = false;
   bool awaits_children_ : 1 = false;  ///< the object exists, but only its destructor will run
   bool kills_children_ : 1 = false;  ///< it was killed, or has missed the deadline of its stop
 };

@@ -35,6 +35,7 @@ void cell::make_incarnation(bool fresh_mailbox) {
     lane_.refuse_restarting();
   stop_wanted_ = false;
   suspended_ = false;
+  is_frozen_ = false;
   ignores_ = false;
   listening_ = listening::to_all;
   closing_ = false;
@@ -207,9 +208,14 @@ void cell::finish_incarnation(exit_reason why) noexcept {
     }
     source.request_stop();
   }
-  if (extras_ && extras_->timers.was_used())
+  if (extras_ && extras_->timers.was_used()) {
+    if (is_durable() && has_group_mark(hands_back))
+      kept_leftover().timers = extras_->timers.take_those_of_handlers();
     std::destroy_at(&extras_->timers), std::construct_at(&extras_->timers);
+    extras_->held_ticks.clear();
+  }
   has_timers_.store(false, std::memory_order_relaxed);
+  set_group_mark(in_use, false);
   if (listening_ == listening::postponing) return_postponed();
   if (extras_ && extras_->held) return_held();
   if (is_owner() && await_children(why, was_starting)) return;
@@ -231,7 +237,8 @@ void cell::destroy_incarnation(exit_reason why, bool was_starting) noexcept {
     extras& e = *extras_;
     for (node* x = std::exchange(e.envelopes, nullptr); x;) settle(std::exchange(x, x->next), why);
     if (is_tailed()) e.diagnostics->tails.on_exited(*this, why);
-    e.stop_until = e.asks_until = 0;
+    e.stop_until = e.asks_until = e.stop_due = 0;
+    e.stop_credit = 0;
     e.counts_lost_continuations = false;
     e.partitioned = false;
     e.is_wait_timed = false;
@@ -269,6 +276,7 @@ bool cell::runs_delivery() const noexcept {
 
 /// What becomes of an event that was in hand when its incarnation ended.
 void cell::settle(node* x, const exit_reason& why) noexcept {
+  if (is_tracked() && x->type->counted()) tracker_of(*this).note_loss();
   if (x->type->kind == node_kind::request) {
     // A delivery that an orderly stop interrupts has not failed, and uses no attempt.
     const bool interrupted = stop_wanted_ && why.what() == exit_reason::kind::killed &&
@@ -287,6 +295,7 @@ void cell::settle(node* x, const exit_reason& why) noexcept {
 }
 
 void cell::drop(node* x, dead_letter_reason why, std::string_view advice) noexcept {
+  if (is_tracked() && x->type->counted()) tracker_of(*this).note_loss();
   switch (x->type->kind) {
     case node_kind::request:
     case node_kind::credit:
@@ -330,14 +339,16 @@ void cell::discard_messages(const node_type& record) noexcept {
   remove_messages([&discard](node* x, const arrival_node*, std::uint32_t) { return discard(x); });
 }
 
-node* cell::take_named_events() noexcept {
+node* cell::take_messages(bool (*wanted)(const node& x)) noexcept {
   node_queue taken;
-  remove_messages([&taken](node* x, const arrival_node*, std::uint32_t) {
-    const bool travels =
-        x->type->kind == node_kind::event && x->type->sent_on && x->type->event->wire;
-    if (travels) taken.append(x);
-    return travels;
-  });
+  const auto take = [&taken, wanted](node* x) {
+    if (!x->type->counted() || !wanted(*x)) return false;
+    x->next = nullptr;
+    taken.append(x);
+    return true;
+  };
+  remove_postponed(take);
+  remove_messages([&take](node* x, const arrival_node*, std::uint32_t) { return take(x); });
   return taken.first;
 }
 
@@ -384,6 +395,9 @@ void cell::drop_mailbox(dead_letter_reason why) noexcept {
 void cell::end_address(const exit_reason& why) noexcept {
   if (state() == cell_state::ended) return;
   lane_.close();
+  if (parent_ && parent_->type().routes_keys &&
+      (group_marks_.fetch_or(has_ended, std::memory_order_acq_rel) & hands_back))
+    return_leftover(why);
   drop_mailbox(dead_letter_reason::gone);
   state_.store(cell_state::ended, std::memory_order_relaxed);
   cancel_wakes();

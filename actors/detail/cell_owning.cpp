@@ -35,9 +35,7 @@ ownership* cell::find_ownership() const noexcept {
 }
 
 void cell::set_ownership(std::unique_ptr<ownership> made) {
-  if (is_tracked()) made->busy = nearest_owner(*this)->find_ownership()->busy;
-  else if (!is_owned_ && parent_ && parent_->type().forwards)
-    made->busy = std::make_shared<busy_descendants>();
+  made->busy = shared_tracker();
   more().owned = std::move(made);
   marks_.fetch_or(has_ownership, std::memory_order_release);
 }

@@ -16,6 +16,7 @@
 #include <coppice/actors/detail/cell_waits.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/held_messages_private.hpp>
+#include <coppice/actors/detail/leftover_private.hpp>
 #include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/postponed_messages_private.hpp>
@@ -30,9 +31,9 @@
 /// waits), cell_life.cpp (start to end of incarnation and address), cell_signals.cpp (control
 /// events, timers, watches, links), cell_shedding.cpp (load shedding), cell_screening.cpp and
 /// cell_holding.cpp (the quarantine), cell_tailing.cpp (`coppice tail`), cell_owning.cpp (owned
-/// children), cell_ending.cpp (requests during a stop), cell_cycles.cpp (cycles of asks),
-/// cell_reserve.cpp (bursts), cell_room.cpp, cell_postponing.cpp and cell_starvation.cpp (messages
-/// that wait), and cell_passes.cpp (the system list).
+/// children), cell_ending.cpp (a stop), cell_moving.cpp (hand-overs), cell_cycles.cpp (cycles of
+/// asks), cell_reserve.cpp (bursts), cell_room.cpp, cell_postponing.cpp and cell_starvation.cpp
+/// (messages that wait), and cell_passes.cpp (the system list).
 namespace coppice::detail {
 
 inline constexpr std::uint32_t max_turns = 1'000;  // of an actor with interleaved events, at a time
@@ -141,8 +142,6 @@ bool try_add_asker_to_chain(request& x);
 /// Whether a caller of `r` can tell exactly if it still waits; see `control::refuse_cycles`.
 bool decides_cycle_itself(const cell& who, const request& r) noexcept;
 
-struct slot_token;
-
 /// What few cells need; made on first use.
 struct extras : pool_allocated {
   timer_queue timers;
@@ -162,7 +161,13 @@ struct extras : pool_allocated {
   /// `defer_until_start`.
   node* envelopes = nullptr;
   system_passes passes;
-  std::shared_ptr<slot_token> slot_requests;
+  /// When the time of a stop that lets mailboxes finish is over. Zero: there is no such stop.
+  tick stop_due = 0;
+  std::uint32_t stop_credit = 0;  ///< the number of the credit behind which a stop waits
+  std::shared_ptr<work_tracker> tracker;  ///< set before `cell::has_tracker`, and kept
+  std::atomic<std::uint64_t> ticks{0};  ///< of periodic timers, among the handled messages
+  std::vector<timer_key> held_ticks;
+  std::unique_ptr<leftover> left;
   node_queue interleaved;  ///< held events that may be handled while a turn waits
   /// The held events have been looked through for such, or for those that delay a stop.
   bool partitioned = false;

@@ -14,9 +14,7 @@ bool cell::has_elastic_mailbox() const noexcept {
   return policy_ == overflow::reject && (capacity_ == cell_options{}.capacity || type_->forwards);
 }
 
-/// A backlog that the runtime has built up is no overload. It may fill a lane whatever the reserve
-/// says.
-lane::outcome cell::push_into_reserve(node* x, std::string_view& advice, bool is_backlog) noexcept {
+lane::outcome cell::push_into_reserve(node* x, std::string_view& advice) noexcept {
   using enum lane::outcome;
   mailbox_reserve& reserve = *home().reserve;
   const std::uint32_t weight = weight_of(*x);
@@ -24,7 +22,7 @@ lane::outcome cell::push_into_reserve(node* x, std::string_view& advice, bool is
   if (weight > 0 && !put_on(weight)) return heavy;
   std::unique_lock lock{reserve.mutex_};
   lane::outcome outcome = full;
-  if ((is_backlog && depth() < lane::max_capacity) || reserve.has_room(this, bytes, advice)) {
+  if (reserve.has_room(this, bytes, advice)) {
     // A mailbox that is still full after this mark needs further slices, which will see the mark.
     marks_.fetch_or(uses_reserve, std::memory_order_relaxed);
     outcome = lane_.push(x, true, capacity_);
@@ -39,11 +37,17 @@ lane::outcome cell::push_into_reserve(node* x, std::string_view& advice, bool is
   return outcome == wake ? put : outcome;
 }
 
-void cell::send_backlog(node* x) noexcept {
+void cell::admit(node* x) noexcept {
+  using enum lane::outcome;
   lane::outcome outcome = push(x);
-  if (std::string_view unused; outcome == lane::outcome::full && has_elastic_mailbox())
-    outcome = push_into_reserve(x, unused, true);
-  if (outcome != lane::outcome::put) refused(x, outcome);
+  if (outcome == full || outcome == heavy || outcome == shed) {
+    const std::uint32_t weight = weight_of(*x);
+    weight_.fetch_add(weight, std::memory_order_relaxed);
+    outcome = lane_.push_unlimited(x);
+    if (outcome == wake) return schedule_for_event();
+    if (outcome != put) take_off(weight);
+  }
+  if (outcome != put) refused(x, outcome);
 }
 
 /// Any thread.

@@ -8,8 +8,9 @@
 namespace coppice::detail {
 
 void cell::complete_credit(request* x) noexcept {
-  // A turn that waits for the sender would never end.
-  if (!turns_ || awaits_reply_to(*x)) {
+  // A turn that waits for the sender would never end, and a stop waits for the turns itself.
+  if (!turns_ || awaits_reply_to(*x) ||
+      (x->asker() == this && extras_ && x->seq == extras_->stop_credit)) {
     x->type = &credit_node::as_reply;
     return answer(x);
   }

@@ -30,25 +30,7 @@ void cell::on_control(control_node& c) {
       reports_in_order_ = c.incarnation != 0;
       make_incarnation(c.flag);
       break;
-    case control::stop:
-      if (c.flag) ends_with_incarnation_.store(true, std::memory_order_relaxed);
-      if (s == cell_state::running && !turns_ && !type_->stopping && !is_owner()) {
-        finish_incarnation(std::move(c.reason));
-      } else if (s == cell_state::running) {
-        if (extras_ && extras_->attachments && extras_->attachments->defers_stop(c.reason)) break;
-        mark_stop(std::move(c.reason), stop_node::deadline_of(c));
-        extras_->asks_until = 0;
-        // A second grace period would use up the time that the rest of the tree has to stop.
-        if (home().attempts.has_expired() && runs_delivery())
-          kill_incarnation(exit_reason::killed());
-        else stop_if_idle();
-      } else if (s == cell_state::starting) {
-        kill_incarnation(std::move(c.reason));
-      } else if (s == cell_state::down) {
-        stop_marks_.store(0, std::memory_order_relaxed);
-        report(report_kind::ended, std::move(c.reason));
-      }
-      break;
+    case control::stop: on_stop(c); break;
     case control::kill:
       if (c.flag) ends_with_incarnation_.store(true, std::memory_order_relaxed);
       if (alive) {
@@ -190,8 +172,9 @@ timer_key cell::arm_timer(std::string_view name, std::int64_t ms, std::int64_t p
                           node* (*copy)(const node*)) {
   leave_trace(static_cast<traced_node*>(event)->trace);  // a timer does not continue a trace
   const tick at = deadline_in(ms);
-  const timer_key key = more().timers.arm(
-      name, at, copy ? std::clamp<tick>(period, 1, longest_wait.count()) : 0, event, copy);
+  const timer_key key =
+      more().timers.arm(name, at, copy ? std::clamp<tick>(period, 1, longest_wait.count()) : 0,
+                        event, copy, state() == cell_state::starting);
   update_has_timers();
   want_wake(at);
   return key;
@@ -199,6 +182,10 @@ timer_key cell::arm_timer(std::string_view name, std::int64_t ms, std::int64_t p
 
 node* cell::take_timer(timer_key key) {
   node* const event = more().timers.deliver(key);
+  if (event && is_keyed_ && extras_->timers.is_periodic(key)) {
+    extras_->ticks.fetch_add(1, std::memory_order_relaxed);
+    set_group_mark(has_ticked, true);
+  }
   update_has_timers();
   return event;
 }

@@ -34,7 +34,7 @@ void waiting::forget() noexcept {
   here->waiting_count_.store(here->waits() - 1, std::memory_order_relaxed);
 }
 
-void hand_over(waiting& from, waiting& to) noexcept {
+void move_wait(waiting& from, waiting& to) noexcept {
   from.here->note_continuation();
   to.here = from.here;
   to.until = from.until;
@@ -278,8 +278,6 @@ node* cell::take_waiting_event() noexcept {
 void cell::expect(waiting& w, tick until) {
   w.here = this;
   w.until = until;
-  // A guard uses one wait for a request's time in its queue, its attempts and its backoffs.
-  w.is_accepted = w.is_accepted && type_->forwards;
   const std::uint32_t count = waits() + 1;
   waiting_count_.store(count, std::memory_order_relaxed);
   if (count <= wait_shelves::few) enlist(w, waiting_);
@@ -501,10 +499,7 @@ void cell::on_wake(tick expired_by) {
     if (e.held && e.held->recheck_at && e.held->recheck_at <= at) recheck_held();
     if (e.postponed && e.postponed->sweep_at && e.postponed->sweep_at <= at) sweep_postponed();
     if (e.is_wait_timed && e.blocked->check_at <= at) warn_of_blocked_message();
-    while (const auto key = e.timers.pop(at)) {
-      if (type_->redirect_timer) type_->redirect_timer(*this, *key, e.timers.event_of(*key));
-      else handle_later(new timer_node{*key});
-    }
+    fire_timers(at);
     e.waits.take_due(expired_by, waiting_);
   }
   for (int expired = 0;; ++expired) {
@@ -518,6 +513,7 @@ void cell::on_wake(tick expired_by) {
     complete(*w);
   }
   if (extras_ && extras_->asks_until && extras_->asks_until <= expired_by) {
+    if (has_group_mark(has_to_go)) fail_pending_requests();
     extras_->asks_until = 0;
     stop_if_idle();
   }

@@ -57,7 +57,7 @@ struct control_node : node {
   /// start: drop the mailbox; stop and kill: the address ends too; signal: it came through a link;
   /// watch and link: the parent's handler has just spawned this child
   bool flag = false;
-  std::uint32_t index = 0;
+  std::uint32_t index = 0;  ///< stop: see `mailbox_ms` in `cell::stop`
   std::uint32_t incarnation = 0;
   cell_ptr from;
   exit_reason reason;

@@ -218,7 +218,6 @@ struct call_mark {
   std::shared_ptr<attempt> delivery{};  ///< null: no delivery
   std::shared_ptr<const original_message> original{};  ///< null: this build knows all its fields
   bool repeated = false;  ///< another node may still hold a copy of this call
-  bool is_offer = false;  ///< only for the old actor of a moving key: it must not start a new one
 
   bool is_sent_on() const noexcept { return number != 0; }  ///< by a group
   /// What stays with the message when a group or a guard passes it on.

@@ -31,11 +31,8 @@ class ownership {
   /// The current incarnation has spawned a child, and `end_children` has not returned true yet.
   std::atomic<bool> is_open{false};
   std::atomic<std::uint32_t> size{0};  ///< the number of children
-  /// The unanswered requests that the owner has delegated to its descendants.
-  std::atomic<std::uint32_t> delegated{0};
-  std::atomic<tick> last_delegated_at{0};  ///< or when one was last answered
   /// Shared by all owners below one actor of a group, and constant. Null outside groups.
-  std::shared_ptr<busy_descendants> busy;
+  std::shared_ptr<work_tracker> busy;
   /// Only for the owner: its `handled` at the last spawn, unless it has awaited something since,
   /// and the `cell::number` of the first child of that handler.
   static constexpr std::uint64_t no_message = ~std::uint64_t{0};
@@ -50,7 +47,7 @@ inline cell* nearest_owner(const cell& x) noexcept {
   return child ? child->parent() : nullptr;
 }
 /// `x` must be tracked.
-inline busy_descendants& tracker_of(const cell& x) noexcept {
+inline work_tracker& tracker_of(const cell& x) noexcept {
   return *nearest_owner(x)->find_ownership()->busy;
 }
 

@@ -11,7 +11,7 @@ timer_queue::~timer_queue() {
 }
 
 timer_key timer_queue::arm(std::string_view name, tick at, tick period, node* event,
-                           node* (*copy)(const node*)) {
+                           node* (*copy)(const node*), bool is_of_start) {
   if (!name.empty()) cancel(name);
   if (live_ == max_timers) {
     destroy(event);
@@ -33,7 +33,9 @@ timer_key timer_queue::arm(std::string_view name, tick at, tick period, node* ev
   s.event = event;
   s.copy = copy;
   s.fired = false;
+  s.is_of_start = is_of_start;
   ++live_;
+  periodic_ += period > 0;
   push_heap(index);
   const timer_key key{index, s.generation};
   if (!name.empty()) s.name = &names_.emplace(name, key).first->first;
@@ -99,6 +101,19 @@ node* timer_queue::deliver(timer_key key) {
   return event;
 }
 
+std::vector<moving_timer> timer_queue::take_those_of_handlers() {
+  std::vector<moving_timer> taken;
+  for (std::uint32_t index = 0; index < slots_.size(); ++index) {
+    slot& s = slots_[index];
+    if (!s.event || s.is_of_start) continue;
+    // A periodic timer that has fired is armed again already, but its tick is still due.
+    taken.push_back({s.name ? *s.name : "", s.at - (s.fired ? s.period : 0), s.period,
+                     std::exchange(s.event, nullptr)});
+    retire(index);
+  }
+  return taken;
+}
+
 timer_queue::slot* timer_queue::find(timer_key key) noexcept {
   if (key.slot >= slots_.size() || slots_[key.slot].generation != key.generation) return nullptr;
   return &slots_[key.slot];
@@ -112,6 +127,7 @@ void timer_queue::retire(std::uint32_t index) noexcept {
   ++s.generation;
   free_.push_back(index);
   --live_;
+  periodic_ -= s.period > 0;
 }
 
 void timer_queue::push_heap(std::uint32_t index) {

@@ -12,6 +12,13 @@
 
 namespace coppice::detail {
 
+/// A timer on its way to the successor of its actor.
+struct moving_timer {
+  std::string name;
+  tick at = 0, period = 0;
+  node* event = nullptr;
+};
+
 /// The timers of one incarnation: a binary heap of deadlines over a table of slots, so that a
 /// timer is armed and cancelled in O(log n). Pure: time is passed in.
 class timer_queue {
@@ -25,9 +32,9 @@ class timer_queue {
   ~timer_queue();
 
   /// Owns `event`. `period` zero: once; then `copy` may be null. A timer of the same non-empty
-  /// name is replaced.
+  /// name is replaced. `is_of_start`: each incarnation sets it, in its constructor or `started()`.
   timer_key arm(std::string_view name, tick at, tick period, node* event,
-                node* (*copy)(const node*));
+                node* (*copy)(const node*), bool is_of_start = false);
   bool cancel(timer_key key) noexcept;
   bool cancel(std::string_view name) noexcept;
 
@@ -44,7 +51,12 @@ class timer_queue {
   /// What a timer delivers; null if it was cancelled meanwhile.
   const event_type* event_of(timer_key key) noexcept;
 
+  bool is_periodic(timer_key key) noexcept { return find(key) && slots_[key.slot].period > 0; }
+  /// Removes the timers that handlers have set. The caller owns their events.
+  std::vector<moving_timer> take_those_of_handlers();
+
   std::size_t size() const noexcept { return live_; }
+  bool has_one_time() const noexcept { return live_ > periodic_; }
   bool was_used() const noexcept { return !slots_.empty(); }
 
  private:
@@ -59,6 +71,7 @@ class timer_queue {
     std::uint32_t generation = 1;
     std::uint32_t position = nowhere;  ///< in the heap
     bool fired = false;
+    bool is_of_start = false;
   };
 
   slot* find(timer_key key) noexcept;
@@ -72,7 +85,7 @@ class timer_queue {
   std::vector<std::uint32_t> free_;
   std::vector<std::uint32_t> heap_;
   std::unordered_map<std::string, timer_key> names_;
-  std::size_t live_ = 0;
+  std::size_t live_ = 0, periodic_ = 0;
 };
 
 }  // namespace coppice::detail

@@ -58,6 +58,7 @@ class channel_memberships final : public attachment {
   static constexpr std::size_t capacity = 10'000;
 
   ~channel_memberships() override;
+  bool is_in_use() const noexcept override { return !positions_.empty(); }
   result<void> add(channel_members& channel, const std::string& key, cell& actor);
   void remove(channel_members& channel, const std::string& key);
 

@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/cluster/channel_registry_private.hpp>
 #include <coppice/runtime/cluster/registry/entry_lists_private.hpp>
+#include <coppice/supervision/groups/group_directory_private.hpp>
 
 #include <chrono>
 #include <utility>
@@ -98,12 +99,14 @@ void tree_directory::find(std::string path, std::function<void(cell_ptr, bool)> 
       return;
     }
   }
-  // A supervisor answers only once it has started, and a channel or a registry is in use before.
+  // A supervisor answers only between its start and its stop. Groups, channels and registries are
+  // in use for longer.
   detail::core& home = detail::core_of(home_);
   const auto channel = detail::channel_registry::of(home).find(path);
-  if (cell_ptr x = channel ? channel->own_feed() : detail::entry_lists::of(home).receiver_at(path);
-      x && x->state() == detail::cell_state::running) {
-    answer(std::move(x), true);
+  cell_ptr known = channel ? channel->own_feed() : detail::entry_lists::of(home).receiver_at(path);
+  if (!known) known = detail::group_directory::of(home).find(path);
+  if (known && known->state() == detail::cell_state::running) {
+    answer(std::move(known), true);
     return;
   }
   detail::cell* to = detail_ref::get(state_->resolver);

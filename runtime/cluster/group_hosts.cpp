@@ -9,7 +9,6 @@
 #include <coppice/runtime/cluster/group_hosts_access_private.hpp>
 #include <coppice/runtime/cluster/peer_announcements_private.hpp>
 #include <coppice/runtime/cluster/peer_probes_private.hpp>
-#include <coppice/runtime/cluster/start_failures_private.hpp>
 #include <coppice/supervision/groups/detail/messages_missed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/group_hold_private.hpp>
@@ -40,9 +39,6 @@ constexpr detail::tick shared_keys_ms = 1'000;
 /// A peer that is unreachable, and causes no conflict for this long, is probably off.
 constexpr detail::tick silent_rival_ms = 60'000;
 
-/// The encoded size of a hash in `placement_state::kept`.
-constexpr std::size_t max_hash_bytes = 5;
-
 struct poll_due {};
 struct updates_due {};
 struct announcement_due {};
@@ -66,10 +62,10 @@ detail::group_kind kind_of(const detail::group_opened& g) {
 
 class group_hosts::teller final
     : public actor<detail::group_opened, detail::group_emptied, member_changed, hosting, ended,
-                   poll_due, leave_all, look_at_all, store_reached, detail::singleton_start,
-                   detail::group_resized, detail::group_hold_changed, updates_due, drain_check_due,
-                   detail::channel_opened, detail::group_wanted, detail::group_placed,
-                   announcement_due, giving_way_changed> {
+                   poll_due, leave_all, look_at_all, store_reached, detail::group_resized,
+                   detail::group_hold_changed, updates_due, drain_check_due, detail::channel_opened,
+                   detail::group_wanted, detail::group_placed, announcement_due,
+                   giving_way_changed> {
  public:
   teller(std::shared_ptr<others> all, detail::bypass_rules bypass)
       : others_(std::move(all)),
@@ -102,13 +98,6 @@ class group_hosts::teller final
   void on(detail::group_placed&& g) {
     const auto found = groups_.find(group_path(g.who.path()));
     if (found == groups_.end() || found->second.who != g.who) return;
-    // An announcement must fit into one message, whatever the other groups list.
-    if (g.state.kept.size() > others_->message_bytes / (2 * max_hash_bytes * groups_.size())) {
-      g.state.kept = {};
-      g.state.keeps_many = true;
-    }
-    if (others_->leaving && found->second.placed.keeps_any() && !g.state.keeps_any())
-      peers_.on_keys_released();
     found->second.placed = std::move(g.state);
     if (std::exchange(is_announcement_due_, true)) return;
     // A change of the members makes every node announce, so a large cluster gathers more changes.
@@ -141,10 +130,6 @@ class group_hosts::teller final
     const auto found = groups_.find(g.who.path());
     if (found != groups_.end()) found->second.empty = true;
     answer_if_left();
-  }
-  void on(const detail::singleton_start& s) {
-    const auto found = groups_.find(s.who.path());
-    if (found != groups_.end()) found->second.failures.report(s.failed, cell_->home().time());
   }
   void on(const store_reached& s) {
     const auto since_1970 = wall_time(*this).time_since_epoch();
@@ -208,8 +193,7 @@ class group_hosts::teller final
     const auto is_local = [this](const std::string& path) { return groups_.contains(path); };
     if (peers_.size() > 0)
       builds_.observe(peers_.peer_builds(is_local), ready && has_store_, cell_->now());
-    const bool moved = move_failing_singletons();
-    const bool changed = std::exchange(ready_, ready) != ready || moved;
+    const bool changed = std::exchange(ready_, ready) != ready;
     if (changed) tell_groups();
     const std::uint32_t stalled = detail::context_of(*cell_).stalls.own;
     const bool has_news = std::exchange(stalled_shards_, stalled) != stalled || changed;
@@ -279,7 +263,6 @@ class group_hosts::teller final
     /// A channel is updated here and not through its mailbox, which a burst may fill.
     std::shared_ptr<detail::channel_context> channel{};
     std::uint64_t registration = 0;  ///< the first whose announcements list the group
-    start_failures failures{declared_rank};
     std::uint64_t epoch = 0;  ///< see `placement_member`
     detail::placement_state placed{};
     bool has_met_peers = false;  ///< as it was last told
@@ -454,20 +437,6 @@ class group_hosts::teller final
             own.has_given_up()};
   }
 
-  bool move_failing_singletons() {
-    bool any = false;
-    for (auto& [path, g] : groups_) {
-      if (!g.failures.is_due(cell_->home().time())) continue;
-      const std::set<std::uint64_t> ranks = peers_.peer_ranks(path, g.needs_ready_node());
-      if (ranks.empty()) continue;
-      g.failures.give_up(*ranks.rbegin());
-      log(*this, log_level::warning, "the singleton cannot start on this node; trying another node",
-          {{"singleton", path}});
-      any = true;
-    }
-    return any;
-  }
-
   static bool tracks_missed_messages(const detail::group_ref& group) {
     return detail_ref::get(group)->accepts(detail::event_type_of<detail::messages_missed>);
   }
@@ -495,7 +464,7 @@ class group_hosts::teller final
     all.bypasses_self = bypasses_self_;
     for (const auto& [path, g] : groups_) {
       if (g.copies > 0 && !is_withdrawn(g))
-        all.groups.push_back({path, g.copies, g.failures.rank(), g.queue, g.max_copies, g.kind});
+        all.groups.push_back({path, g.copies, g.queue, g.max_copies, g.kind});
       if (g.is_placed())
         all.placements.push_back({path, g.epoch, g.copies > 0, g.placed, g.declared_rank});
     }
@@ -587,9 +556,8 @@ class group_hosts::teller final
          .is_ready = ready_ && hold_of(g) == detail::group_hold::none,
          .bypass = bypasses_self_ ? detail::bypass_level::durable : detail::bypass_level::none,
          .is_responding = true,
-         .rank = g.failures.rank(),
-         .declared_rank = g.declared_rank,
-         .state = {.is_established = g.placed.is_established}});
+         .rank = g.declared_rank,
+         .state = g.placed});
     return view;
   }
   std::shared_ptr<const detail::group_members> members_of(hosted& g, const std::string& path) {
@@ -771,14 +739,7 @@ std::set<std::string> group_hosts::served_groups() const {
 bool group_hosts::draining() const noexcept { return others_->leaving; }
 bool group_hosts::has_left() const noexcept { return others_->left; }
 
-void group_hosts::limit_drain(std::chrono::milliseconds time) {
-  detail::core& home = detail::core_of(home_);
-  // The last fifth is for the requests that have been accepted.
-  detail::context_of(home).late_requests_until = home.clock.now() + (time - time / 5).count();
-}
-
 result<void> group_hosts::leave(std::chrono::milliseconds deadline) {
-  limit_drain(deadline);
   if (!others_->runs_any && !detail::drain_board::of(detail::core_of(home_)).has_followers())
     return {};
   const auto to = detail_ref::make<ref<leave_all>>(detail_ref::get(follower_));

@@ -82,8 +82,6 @@ class group_hosts {
 
   /// Routes requests to other nodes from now on, or to this node again.
   void drain(bool on);
-  /// The node is stopping, and will stop its actors after `time` even if its drain has not ended.
-  void limit_drain(std::chrono::milliseconds time);
   bool draining() const noexcept;
   /// The drain is complete.
   bool has_left() const noexcept;

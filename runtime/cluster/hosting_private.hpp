@@ -20,7 +20,6 @@ namespace coppice {
 struct hosted_group {
   std::string path;
   std::uint32_t copies = 0;
-  std::uint64_t rank = 0;  ///< see `placement_member`
   bool is_queue = false;
   std::uint32_t max_copies = 0;  ///< that a pool can grow to
   detail::group_kind kind = detail::group_kind::unknown;
@@ -78,7 +77,7 @@ struct group_view {
   std::vector<place> elsewhere;
   std::uint32_t rank = 0;  ///< as this node's builder has declared it
   bool is_on_probation = false;  ///< see `ranking`
-  bool has_given_up = false;  ///< see `start_failures`
+  bool has_given_up = false;  ///< see `placement_state::turn`
 };
 
 }  // namespace coppice

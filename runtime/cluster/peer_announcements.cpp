@@ -90,12 +90,6 @@ std::optional<peer_announcements::interruption> peer_announcements::on_reply(
 void peer_announcements::reset_drain() {
   for (peer& p : peers_) p.knows_drain = false;
   ++drain_step_;
-  has_released_keys_ = false;
-}
-
-void peer_announcements::on_keys_released() {
-  reset_drain();
-  has_released_keys_ = true;
 }
 
 // ---- peers --------------------------------------------------------------------------------------
@@ -115,10 +109,8 @@ bool peer_announcements::has_peer_that_shares_keys() const {
 }
 
 bool peer_announcements::is_drain_known() const {
-  return std::ranges::all_of(peers_, [this](const peer& p) {
-    return p.knows_drain ||
-           (has_released_keys_ ? !is_reachable(p.status) : p.status != opinion::up);
-  });
+  return std::ranges::all_of(
+      peers_, [](const peer& p) { return p.knows_drain || p.status != opinion::up; });
 }
 
 bool peer_announcements::has_met_peers(std::uint64_t registration,
@@ -178,8 +170,7 @@ std::vector<placement_member> peer_announcements::members_of(const std::string& 
                    .is_suspect = p.status != opinion::up,
                    .bypass = p.effective_bypass(),
                    .is_responding = p.bypass == bypass_level::none || p.is_responding,
-                   .rank = hosted.rank,
-                   .declared_rank = placed.declared_rank,
+                   .rank = placed.declared_rank,
                    .state = placed.state});
   }
   return all;
@@ -189,14 +180,6 @@ std::uint32_t peer_announcements::drained(const std::string& path) const {
   return static_cast<std::uint32_t>(std::ranges::count_if(peers_, [&](const peer& p) {
     return p.said.leaving && announced_group(p.said, path).copies > 0;
   }));
-}
-
-std::set<std::uint64_t> peer_announcements::peer_ranks(const std::string& path,
-                                                       bool needs_ready) const {
-  std::set<std::uint64_t> ranks;
-  for (const route& each : routes_to(path, needs_ready))
-    if (!each.is_degraded) ranks.insert(each.group.rank);
-  return ranks;
 }
 
 std::vector<std::size_t> peer_announcements::channel_peers(const std::string& path) const {

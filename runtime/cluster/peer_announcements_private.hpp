@@ -79,9 +79,6 @@ class peer_announcements {
   }
   /// A drain of this node begins or ends.
   void reset_drain();
-  /// A group of this drained node lists no keys any more. A peer that has not heard that may still
-  /// send messages for them, even if it is suspect now.
-  void on_keys_released();
   std::uint64_t drain_step() const noexcept { return drain_step_; }
 
   std::size_t size() const noexcept { return peers_.size(); }
@@ -92,7 +89,7 @@ class peer_announcements {
   /// Whether a peer is suspect, or unreachable without having refused a connection.
   bool has_silent_peer() const;
   bool has_peer_that_shares_keys() const;
-  /// Whether all peers that may send to this node know of the last step of its drain.
+  /// Whether all peers that may send to this node know of its drain.
   bool is_drain_known() const;
   /// Whether each reachable peer has confirmed `registration`, and has announced its own groups.
   bool has_met_peers(std::uint64_t registration, const name_test& is_unreachable) const;
@@ -110,8 +107,6 @@ class peer_announcements {
   std::uint32_t stalled_shards(std::size_t of) const { return peers_[of].said.stalled_shards; }
   /// The number of peers that have the group, but are drained.
   std::uint32_t drained(const std::string& path) const;
-  /// The ranks of the peers that could run the group now.
-  std::set<std::uint64_t> peer_ranks(const std::string& path, bool needs_ready) const;
   /// The peers that get a channel's events. Drained and unready ones do too.
   std::vector<std::size_t> channel_peers(const std::string& path) const;
   /// Sets only `is_announced` and `kind`.
@@ -150,7 +145,6 @@ class peer_announcements {
 
   std::vector<peer> peers_;
   std::uint64_t drain_step_ = 0;
-  bool has_released_keys_ = false;  ///< in this drain
 };
 
 }  // namespace coppice::detail

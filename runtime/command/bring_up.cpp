@@ -113,6 +113,11 @@ int become(const cluster_config& config, const up_request& request, const termin
                exit_failed);
 }
 
+launch_options launch_options_of(const cluster_config& config, const up_request& request) {
+  if (request.stop_deadline.count() > 0) return {.stop_deadline = request.stop_deadline};
+  return {.stop_deadline = time_until_kill(config.cluster.stop_deadline), .follows_file = true};
+}
+
 int bring_up(const cluster_config& config, const up_request& request, const terminal& to) {
   const auto wrong = [&](const error& e) {
     to.err << sentence(e) << '\n';
@@ -136,6 +141,7 @@ int bring_up(const cluster_config& config, const up_request& request, const term
   auto processes = processes_of(*nodes, request);
   if (!processes) return wrong(processes.error());
 
+  const launch_options options = launch_options_of(config, request);
   std::optional<pid_file> pids;
   if (const auto folder = runtime_folder()) {
     pids.emplace(*folder, config.cluster.name, request.config_path);
@@ -143,7 +149,7 @@ int bring_up(const cluster_config& config, const up_request& request, const term
       to.err << config.cluster.name << ": " << sentence(taken.error()) << '\n';
       return exit_failed;
     }
-    if (const auto stopped = stop_leftovers(*pids, request.stop_deadline, to); !stopped) {
+    if (const auto stopped = stop_leftovers(*pids, options.stop_deadline, to); !stopped) {
       to.err << config.cluster.name << ": " << sentence(stopped.error()) << '\n';
       return exit_failed;
     }
@@ -160,8 +166,7 @@ int bring_up(const cluster_config& config, const up_request& request, const term
       to.out << node.name << ": dashboard at " << url << '\n';
   to.out << std::flush;
   up_config file{current_context(request.config_path, request.nodes), config};
-  return run_processes(*processes, {.stop_deadline = request.stop_deadline},
-                       pids ? &*pids : nullptr, &file);
+  return run_processes(*processes, options, pids ? &*pids : nullptr, &file);
 }
 
 }  // namespace coppice::command

@@ -86,7 +86,6 @@ class command_line : command_parser {
 };
 
 command_line::command_line(const terminal& to) : command_parser(to) {
-  o_.stop_deadline_ms = static_cast<std::uint64_t>(o_.up.stop_deadline.count());
   cluster_commands();
   add_range_commands(*this);
   add_group_commands(*this);
@@ -131,9 +130,9 @@ void command_line::cluster_commands() {
   up->add_option("--node", o_.nodes, "run only these nodes, even if their addresses are not local")
       ->delimiter(',');
   up->add_option("--stop-deadline-ms", o_.stop_deadline_ms,
-                 "milliseconds to wait for the nodes to stop before killing them")
-      ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{86'400'000}))
-      ->capture_default_str();
+                 "milliseconds to wait for the nodes to stop before killing them; default: "
+                 "cluster.stop_deadline_ms plus 40 %, and at least 10 s more")
+      ->check(CLI::Range(std::uint64_t{1}, std::uint64_t{86'400'000}));
 
   CLI::App* run =
       add(app_, "run", "Runs one node in place of this process, for a service manager.", [this] {

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <coppice/runtime/command/stop_signals.hpp>
+#include <coppice/runtime/config/config.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -21,6 +23,13 @@
 /// wrong (exit code 2): nothing would be better the next time.
 namespace coppice::command {
 
+/// How long `up` waits between SIGTERM and SIGKILL for nodes with this stop deadline. A node needs
+/// a few seconds more to name stuck actors, and `stop_all` may use a quarter of the wait before it
+/// signals the last node.
+constexpr std::chrono::milliseconds time_until_kill(std::chrono::milliseconds deadline) noexcept {
+  return deadline + std::max(std::chrono::milliseconds{10'000}, deadline * 2 / 5);
+}
+
 struct launch_options {
   std::chrono::milliseconds first_pause{100};
   std::chrono::milliseconds longest_pause{10'000};
@@ -28,8 +37,10 @@ struct launch_options {
   /// step.
   double jitter = 0.25;
   std::chrono::milliseconds steady_after{10'000};
-  /// From SIGTERM to SIGKILL. A node itself gives up after 25 s, and names the stuck.
-  std::chrono::milliseconds stop_deadline{35'000};
+  /// From SIGTERM to SIGKILL.
+  std::chrono::milliseconds stop_deadline = time_until_kill(cluster_identity{}.stop_deadline);
+  /// `stop_deadline` rises if a node starts with a cluster file that needs more.
+  bool follows_file = false;
   /// From SIGKILL until a process that does not even end then is left behind.
   std::chrono::milliseconds kill_deadline{5'000};
 };
@@ -75,6 +86,8 @@ class launcher {
   void retry(std::size_t node, const std::string& why, time_point now);
   /// Stops one node, and kills it if it has not ended within the stop deadline.
   void stop(std::size_t node, time_point now);
+  /// Applies to the stops that begin from now on.
+  void stop_deadline(std::chrono::milliseconds time) noexcept { options_.stop_deadline = time; }
   /// Appends a node that is down; `start_again` starts it.
   void add(std::string name);
   /// Starts one that is down, waits for its next start, or ends just now.
@@ -137,7 +150,7 @@ class launcher {
   /// The last one that has not been told.
   void stop_next(time_point now);
 
-  const launch_options options_;
+  launch_options options_;
   const std::function<double()> random_;
   std::vector<node> nodes_;
   std::vector<launch_action> actions_;

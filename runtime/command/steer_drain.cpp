@@ -28,6 +28,14 @@ std::string without_other_host(const node_groups& node, const std::set<std::stri
   return only_here(node, hosted, leaving);
 }
 
+std::string unfinished_work(const node_groups& node) {
+  std::string text;
+  for (const std::string& line : staying_keys(node)) text += line + ". ";
+  return text.empty() ? "TCP connections are still open, or other nodes still wait for its replies"
+                      : text + "Wait for that work, or run `coppice undrain " + node.name +
+                            "`. A stop of the node cuts off the work that outlasts its drain time";
+}
+
 int undo_drain(const cluster_config& config, const node_config& node, const std::string& paths,
                const terminal& to) {
   const bool is_undone = undrain(config, node, to) == 0;
@@ -76,9 +84,7 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
     }
     if (now->report.left) break;
     if (std::chrono::steady_clock::now() > until)
-      return failed(to, name,
-                    "TCP connections are still open, or other nodes still wait for its replies "
-                    "after 60 s; it receives no new requests");
+      return failed(to, name, "is still draining after 60 s: " + unfinished_work(*now));
     std::this_thread::sleep_for(look_again);
   }
   to.out << name << ": is drained\n";

@@ -38,7 +38,7 @@ result<bool> stop_and_wait(const node_config& node, up_client& up) {
   if (!up.stop(node.name) && up.process_of(node.name).kept)
     return error{errc::failed, "the request did not reach `coppice up`; is it still running?"};
   const bool was_running = up.process_of(node.name).running;
-  const auto limit = rolling_options{}.deadline;
+  const auto limit = up.restart_deadline();
   const auto until = std::chrono::steady_clock::now() + limit;
   for (up.refresh(); up.process_of(node.name).kept; up.refresh()) {
     if (std::chrono::steady_clock::now() > until)

@@ -29,7 +29,7 @@ result<std::string> await_started(const cluster_config& config, const node_confi
   using namespace std::chrono_literals;
   constexpr auto accept_within = 10s;
   constexpr auto must_survive = 1s;  // all that can be checked of a node without HTTP
-  const auto deadline = rolling_options{}.deadline;
+  const auto deadline = up.restart_deadline();
   const auto begin = std::chrono::steady_clock::now();
   auto running_since = begin;
   for (std::uint64_t starts = before.starts;; std::this_thread::sleep_for(50ms)) {

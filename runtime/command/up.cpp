@@ -374,7 +374,14 @@ void shell::start(std::size_t at) {
     ::waitpid(number, nullptr, 0);
     return failed(p.program, why);
   }
-  if (config_ && p.is_node()) config_->keep_build(p);
+  if (config_ && p.is_node()) {
+    config_->keep_build(p);
+    const auto file = parse_in(config_->context(), config_->text_of(p.name));
+    if (file && options_.follows_file)
+      options_.stop_deadline =
+          std::max(options_.stop_deadline, time_until_kill(file->cluster.stop_deadline));
+    launcher_.stop_deadline(options_.stop_deadline);
+  }
   c.requested = false;
   c.group = std::make_unique<process_group>(number, p.is_node(), options_, clock::now());
   c.output = std::move(output->read);

@@ -150,6 +150,14 @@ std::optional<cluster_config> up_client::running_config(const std::string& node)
   return config ? std::optional{std::move(*config)} : std::nullopt;
 }
 
+std::chrono::milliseconds up_client::restart_deadline() const {
+  auto longest = std::max(file_.cluster.stop_deadline, cluster_identity{}.stop_deadline);
+  for (const auto& [name, process] : state_.nodes)
+    if (const auto config = running_config(name))
+      longest = std::max(longest, config->cluster.stop_deadline);
+  return rolling_options{}.deadline - launch_options{}.stop_deadline + time_until_kill(longest);
+}
+
 result<node_config> up_client::running_entry(const std::string& node) const {
   const auto config = running_config(node);
   return node_named(config ? *config : file_, node);

@@ -5,6 +5,7 @@
 #include <coppice/runtime/command/pids.hpp>
 #include <coppice/runtime/command/up_state.hpp>
 
+#include <chrono>
 #include <optional>
 #include <string>
 
@@ -42,6 +43,10 @@ class up_client {
   /// Has a row for each node of the file. Queries them in parallel, except optional nodes that
   /// their peers report as absent.
   cluster_survey survey() const;
+
+  /// How long a node may take to stop and start again. It covers the stop deadlines of the file and
+  /// of the earlier files that nodes still run with.
+  std::chrono::milliseconds restart_deadline() const;
 
   /// These return false if the request could not be delivered.
   bool start(const std::string& node) const { return pids_ && pids_->start(node); }

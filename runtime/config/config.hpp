@@ -47,6 +47,7 @@ struct cluster_identity {
   cluster_profile profile = cluster_profile::usual;
   std::vector<std::string> bulk{};  ///< patterns of paths
   bool allow_faults = false;  ///< nodes accept requests to cut their links, for `coppice chaos`
+  std::chrono::milliseconds stop_deadline{25'000};  ///< see `node_options`
 
   bool operator==(const cluster_identity&) const = default;
 };

@@ -177,6 +177,8 @@ struct group_row {
   /// enough.
   bool is_on_probation = false;
   bool has_given_up = false;  ///< the node could not start the singleton, so it has lost its rank
+  std::uint32_t staying = 0;  ///< keys that another node owns, and that have not left this one yet
+  std::vector<std::string> staying_examples{};  ///< a few of them, each with its work
 };
 struct group_report {
   bool draining = false;

@@ -422,6 +422,8 @@ http::group_report api_view::groups() {
     row.rank = v.rank;
     row.is_on_probation = v.is_on_probation;
     row.has_given_up = v.has_given_up;
+    row.staying = v.here.staying;
+    row.staying_examples = v.here.staying_examples;
     if (const auto found = declared.find(v.path); found != declared.end()) {
       row.is_hosted = detail::context_of(core).has_role(found->second.role);
       row.role = found->second.role;

@@ -33,21 +33,13 @@ using std::chrono::milliseconds;
 
 namespace {
 
-/// Left for the threads after the tree has stopped.
-constexpr milliseconds thread_time{500};
-/// At most for those of other nodes who wait for an answer of a group here.
-constexpr milliseconds drain_time{10'000};
-/// At most for what was sent to other nodes to be confirmed, and for saying goodbye.
-constexpr milliseconds farewell_time{2'000};
-
 /// Waits for the queued messages that are running on this node, and starts no further one.
-void finish_attempts(detail::core& home, milliseconds stop_deadline) {
+bool finish_attempts(detail::core& home, milliseconds limit) {
   constexpr milliseconds poll_interval{2};
-  const detail::tick until =
-      home.clock.read() + detail::attempt_gate::share_of(stop_deadline).count();
-  while (!home.attempts.drain(home.clock.read()) && home.clock.read() < until)
-    std::this_thread::sleep_for(poll_interval);
-  home.attempts.finish();
+  for (const detail::tick until = home.clock.read() + limit.count();
+       !home.attempts.drain(home.clock.read()); std::this_thread::sleep_for(poll_interval))
+    if (home.clock.read() >= until) return false;
+  return true;
 }
 
 }  // namespace
@@ -256,6 +248,31 @@ result<void> node::implementation::plant() {
   return {};
 }
 
+bool node::implementation::execute(const detail::stop_sequence& stop) {
+  detail::core& actors = detail::core_of(*home);
+  cluster_shell& shell = cluster_shell_access::of(*nodes);
+  switch (stop.current()) {
+    using enum detail::stop_sequence::step;
+    case finish_jobs: return finish_attempts(actors, stop.limit());
+    case drain:
+      detail::prepare_drain(actors, stop);
+      handing_over = true;
+      return !tree || !tree->up() || shell.hosts().leave(stop.limit());
+    case stop_tree:
+      if (tree) detail::request_stop(*detail_ref::get(tree->root()), stop);
+      return !tree || tree->wait_until_ended(stop.limit());
+    case kill_tree:
+      detail_ref::get(tree.value().root())->kill(exit_reason::killed());
+      return tree->wait_until_ended(stop.limit()).has_value();
+    case leave_cluster:
+      crashes->stop();
+      shell.stop(stop.limit());
+      break;
+    case stop_threads: break;
+  }
+  return true;
+}
+
 detail::failure_account& node::implementation::failures() {
   return *detail::core_of(*home).failures;
 }
@@ -326,24 +343,15 @@ result<void> node::stop(milliseconds deadline) {
                  here->path()};
   if (impl_->stopped.exchange(true)) return error{errc::invalid, "a node can be stopped only once"};
   deadline = detail::bounded_wait(deadline);
-  const auto until = std::chrono::steady_clock::now() + deadline;
-  const auto left = [&until] {
-    return std::max(milliseconds{1}, std::chrono::duration_cast<milliseconds>(
-                                         until - std::chrono::steady_clock::now()));
-  };
+  using clock = std::chrono::steady_clock;
+  detail::stop_sequence steps{clock::now(), deadline};
   impl_->stopping = true;
-  // Before other nodes take the partitions over, or they would run the same jobs again.
-  finish_attempts(detail::core_of(*impl_->home), deadline);
-  impl_->handing_over = true;
-  if (impl_->tree) {
-    detail::core& home = detail::core_of(*impl_->home);
-    detail::context_of(home).limit_finishing(home.clock.read(), (left() - thread_time).count());
-    if (impl_->tree->up())
-      (void)cluster_shell_access::of(*impl_->nodes).hosts().leave(std::min(left() / 2, drain_time));
-    impl_->tree->stop(std::max(milliseconds{1}, left() - thread_time));
+  while (steps.current() != detail::stop_sequence::step::stop_threads) {
+    const bool is_complete = impl_->execute(steps);
+    steps.advance(is_complete, clock::now());
   }
-  impl_->crashes->stop();
-  cluster_shell_access::of(*impl_->nodes).stop(std::min(left() / 2, farewell_time));
+  const auto left = [&steps] { return steps.left(clock::now()); };
+  constexpr milliseconds thread_time = detail::stop_sequence::thread_time;
   if (impl_->dashboard_service) impl_->dashboard_service->stop();
   if (impl_->server) impl_->server->stop();
   if (impl_->health_server) impl_->health_server->stop();

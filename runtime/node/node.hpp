@@ -76,8 +76,8 @@ struct node_options {
   /// How long `start` waits for the whole tree.
   std::chrono::milliseconds start_deadline{60'000};
   /// How long the destructor gives the tree to stop; and a `program`, for all that comes after
-  /// SIGTERM. Containers are killed 30 s after that: by then the stuck have to be named.
-  std::chrono::milliseconds stop_deadline{25'000};
+  /// SIGTERM. With a config it is `cluster.stop_deadline_ms`, unless the program has changed it.
+  std::chrono::milliseconds stop_deadline = cluster_identity{}.stop_deadline;
   /// Leaves the process with code 70 when a killed child is still in a handler at the stuck
   /// limit: nothing can replace it. False: it is logged only.
   bool exit_when_stuck = true;

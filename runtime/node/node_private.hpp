@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
+#include <coppice/runtime/cluster/stop_sequence_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/node/crash_monitor_private.hpp>
 #include <coppice/runtime/node/host_audit_private.hpp>
@@ -46,6 +47,8 @@ struct node::implementation {
   void start_dashboard();
   /// Begins what `node::start` waits for.
   result<void> plant();
+  /// Runs the current step of a stop, unless it is the last. False: it did not complete in time.
+  bool execute(const detail::stop_sequence& stop);
   node_metrics metrics();
   detail::failure_account& failures();
   /// Why the node does not live any more; empty: it does. Any thread, until `stop`.

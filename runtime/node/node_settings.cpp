@@ -11,6 +11,7 @@ node_options with_file_settings(node_options options) {
     if (own == by_default) own = of_file;
   };
   const node_options defaults;
+  apply(options.stop_deadline, defaults.stop_deadline, options.config->cluster.stop_deadline);
   const actors_config& actors = options.config->actors;
   apply(options.own_threads, defaults.own_threads, actors.own_threads);
   apply(options.pending_asks, defaults.pending_asks, actors.pending_asks);

@@ -5,8 +5,8 @@
 
 namespace coppice {
 
-/// Applies the sections [actors] and [log] of the cluster file to the options that the program has
-/// left at their defaults.
+/// Applies the stop deadline and the sections [actors] and [log] of the cluster file to the options
+/// that the program has left at their defaults.
 node_options with_file_settings(node_options options);
 
 }  // namespace coppice

@@ -9,6 +9,7 @@
 #include <coppice/runtime/config/app_table_private.hpp>
 #include <coppice/runtime/config/settings_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
+#include <coppice/runtime/node/node_settings_private.hpp>
 #include <coppice/runtime/node/program_arguments_private.hpp>
 #include <coppice/runtime/node/service_manager_private.hpp>
 #include <coppice/runtime/node/signals_private.hpp>
@@ -262,7 +263,8 @@ struct program::implementation {
     // An option of the program may be bound to these members of `options`.
     if (!workers_option || workers_option->count() == 0) workers = options.workers;
     if (!deadline_option || deadline_option->count() == 0)
-      stop_deadline_ms = static_cast<std::uint64_t>(options.stop_deadline.count());
+      stop_deadline_ms =
+          static_cast<std::uint64_t>(with_file_settings(options).stop_deadline.count());
     const std::uint64_t spare = std::min(options.spare_workers, most_threads);
     if (workers > most_threads - spare) {
       say("--workers: " + std::to_string(workers) + " is too many; at most " +
@@ -433,16 +435,20 @@ struct program::implementation {
     };
     const log_in_reach reach{*this, home.impl_->log};
     int code = 0;
+    bool has_told_manager = false;
     if (const auto up = start(home)) {
       announce_when_ready(*home.impl_, manager);
       live(home);
+      // After SIGTERM, systemd's timeout runs already, and `before_stop` may take long.
+      has_told_manager = arriving.stop_by().has_value();
+      if (has_told_manager) manager.stopping(time_to_stop(arriving));
       code = close(home);
     } else if (!asked) {
       say("could not start: " + to_string(up.error().why()));
       code = exit_failed;
     }
     waits_for = "the node to stop";
-    manager.stopping();
+    if (!has_told_manager) manager.stopping(time_to_stop(arriving));
     if (const auto stopped = home.stop(time_to_stop(arriving)); !stopped) {
       say(stopped.error().message());
       flush_for(std::chrono::milliseconds{500});

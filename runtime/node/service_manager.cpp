@@ -52,7 +52,11 @@ void service_manager::ready(std::string_view status) const {
 
 void service_manager::extend_start() const { tell("EXTEND_TIMEOUT_USEC=30000000"); }
 
-void service_manager::stopping() const { tell("STOPPING=1\nSTATUS=stopping"); }
+void service_manager::stopping(std::chrono::milliseconds time_left) const {
+  const std::chrono::microseconds time = time_left + std::chrono::seconds{10};
+  const std::string extension = "\nEXTEND_TIMEOUT_USEC=" + std::to_string(time.count());
+  tell("STOPPING=1\nSTATUS=stopping" + (time_left.count() > 0 ? extension : ""));
+}
 
 service_manager::watchdog::watchdog(const service_manager& to, std::function<bool()> lives) {
   if (to.socket_.empty() || to.watchdog_time_.count() <= 0) return;

@@ -20,7 +20,8 @@ class service_manager {
   service_manager& operator=(const service_manager&) = delete;
 
   void ready(std::string_view status) const;
-  void stopping() const;
+  /// With `time_left`, systemd waits at least that long and another 10 s for the process to exit.
+  void stopping(std::chrono::milliseconds time_left = {}) const;
   /// Makes systemd wait at least another 30 s for `ready`. Any thread may call it.
   void extend_start() const;
 

@@ -4,6 +4,7 @@
 #include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/queue/partition_private.hpp>
 
+#include <coppice/actors/detail/attachment_private.hpp>
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
@@ -32,6 +33,20 @@ constexpr const char* dropped_by_command = "`coppice queue drop`";
 }  // namespace
 
 // ---- construction and shutdown ------------------------------------------------------------------
+
+/// A partition moves once its running deliveries are settled. Its mailbox goes along.
+class partition::move_check final : public attachment {
+ public:
+  explicit move_check(partition& of) : of_(of) {}
+  std::optional<bool> has_work() noexcept override {
+    if (of_.here_.state() != cell_state::running || of_.record_.in_turn()) return true;
+    if (of_.is_busy()) of_.in_turn([this] { of_.withdraw_deliveries(); });
+    return of_.is_busy();
+  }
+
+ private:
+  partition& of_;
+};
 
 partition::partition(const actor_base& who, persister& record, partition_state& state,
                      std::shared_ptr<delivery_limiter> limiter)
@@ -65,6 +80,7 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
   if (policy_->gathers_commits()) record_.always_gather();
   if (context_of(here_).nodes > 1 && !policy_->own_capacity())
     quota_.emplace(limiter_->spec.capacity);
+  attachment::of<move_check>(here_, *this);
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<wait&>(w).owner->on_alarm(); };
   here_.home().reclaimers.add(this, [this, self = incarnation_ref{here_}] {
@@ -84,11 +100,15 @@ partition::~partition() {
   permits_.return_all(schedule_.in_flight());
 }
 
-/// Takes back what is being read and what no handler has started.
 void partition::close() {
   closed_ = true;
   monitor_.set_active(false);
   release();
+  withdraw_deliveries();
+}
+
+/// Takes back what is being read and what no handler has started.
+void partition::withdraw_deliveries() {
   permits_.withdraw();
   while (const auto number = reads_.after(0)) {
     reads_.remove(*number);

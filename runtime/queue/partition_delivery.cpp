@@ -52,7 +52,7 @@ void partition::dispatch() {
   scan_outbox(now);
   sweep_reminders();
   report_failing(now);
-  const bool gate_closed = is_gate_closed() || limiter_->awaits_build_check;
+  const bool gate_closed = is_gate_closed() || limiter_->awaits_build_check || is_moving();
   if (gate_closed && schedule_.size() > 0) wake_at(now + gate_poll_ms);
   const bool is_cut_off = shard_watch_ && !closed_ && !shard_watch_->update(now);
   if (closed_ || state_.paused || !limiter_->consumer || gate_closed || is_cut_off) {
@@ -90,6 +90,9 @@ std::int64_t partition::wall_now() const {
 bool partition::is_gate_closed() const noexcept {
   return here_.home().attempts.is_closed(limiter_->gate_slot);
 }
+
+/// Its group wants it on another node, which would run the unfinished deliveries again.
+bool partition::is_moving() const noexcept { return here_.are_ticks_held(); }
 
 // ---- delivering ---------------------------------------------------------------------------------
 

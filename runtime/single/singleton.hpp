@@ -153,7 +153,9 @@ class single_group final : public keyed_group {
   };
 
   single_group(const keyed_setup& setup, argument_list<As...> arguments)
-      : keyed_group(setup, is_durable, &make, [](cell&) {}), arguments_(std::move(arguments)) {}
+      : keyed_group(
+            setup, is_durable, &make, [](cell&) {}, timer_codecs_of<T>()),
+        arguments_(std::move(arguments)) {}
 
   static group_options fitted(const cell& parent, group_options spec) {
     spec.capacity = 1;

@@ -108,6 +108,9 @@ class owned_sockets final : public detail::attachment {
     actor_.discard_messages(frame_envelope::record);  // the next incarnation keeps the mailbox
   }
 
+  bool is_in_use() const noexcept override {
+    return !std::ranges::all_of(claims_, [](const socket_claim& x) { return x->has_retired(); });
+  }
   void add(socket_claim claim) {
     std::erase_if(claims_, [](const socket_claim& old) { return old->has_retired(); });
     claims_.emplace_back(std::move(claim))->attach(actor_);

@@ -7,9 +7,9 @@
 #include <coppice/actors/readiness.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/cluster/group_roles_private.hpp>
+#include <coppice/runtime/cluster/stop_sequence_private.hpp>
 #include <coppice/runtime/testing/network_private.hpp>
 #include <coppice/runtime/testing/timeline_private.hpp>
-#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <cstdio>
 #include <deque>
@@ -27,8 +27,6 @@ namespace {
 constexpr span carrier_period = 10ms;
 /// How often a process that says goodbye is looked at.
 constexpr span parting_period = 5ms;
-/// The longest times that `node::stop` spends on draining and on leaving the cluster.
-constexpr std::chrono::milliseconds longest_drain = 10s, longest_leave = 2s;
 
 std::string in_milliseconds(span time) {
   return std::to_string(std::chrono::duration_cast<std::chrono::milliseconds>(time).count()) +
@@ -181,6 +179,7 @@ struct simulated_node::implementation {
   std::optional<time_point> due;   ///< of the actors
   supervisor_ref top;
   bool shutting_down = false;
+  bool handing_over = false;  ///< it shuts down, and its running jobs have ended
   bool parting = false;
   time_point parts_by{};
 
@@ -301,7 +300,7 @@ struct simulation::implementation {
     n.born = time.now();
     n.advanced = 0ms;
     n.wake.reset();
-    n.shutting_down = n.parting = false;
+    n.shutting_down = n.handing_over = n.parting = false;
     n.stalled = span{0};
     n.stalls.clear();
     n.stalled_since.reset();
@@ -331,7 +330,9 @@ struct simulation::implementation {
     o.limits = options.limits;
     o.bulk = options.bulk;
     o.allow = options.allow;
-    if (options.is_ready) o.ready = [this, i] { return options.is_ready(*nodes[i]); };
+    o.ready = [this, i] {
+      return !at(i).handing_over && (!options.is_ready || options.is_ready(*nodes[i]));
+    };
     o.liveness = options.liveness;
     o.now = [this] { return time.now(); };
     o.random = [this] { return time.draw(); };
@@ -413,29 +414,70 @@ struct simulation::implementation {
 
   /// Calls `next` on the node once `ready` holds or `deadline` has passed, unless its process ends.
   void when(std::size_t i, const std::function<bool()>& ready, time_point deadline,
-            const std::function<void()>& next) {
+            const std::function<void(bool is_ready)>& next) {
     time.after(parting_period, [=, this, life = at(i).life] {
       auto& n = at(i);
       if (n.life != life || !n.executor) return;
-      if (n.stalled_since || (!ready() && time.now() < deadline))
+      const bool is_ready = !n.stalled_since && ready();
+      if (n.stalled_since || (!is_ready && time.now() < deadline))
         return when(i, ready, deadline, next);
       n.catch_up();
-      next();
+      next(is_ready);
       n.work();
     });
   }
 
-  /// The steps of `supervised_tree::stop`, without blocking.
-  void stop_tree(std::size_t i, time_point deadline, const std::function<void()>& next) {
-    coppice::detail::cell* const top = detail_ref::get(at(i).top);
-    if (!top) return next();
-    say(at(i).label, "stops its tree");
-    top->stop(exit_reason::shutdown(), 0);
-    const auto ended = [top] { return top->state() == coppice::detail::cell_state::ended; };
-    when(i, ended, deadline - (deadline - time.now()) / 10, [=, this] {
-      if (!ended()) top->kill(exit_reason::killed());
-      when(i, ended, deadline, next);
+  /// Like `node::stop`, without blocking: begins the current step, and schedules the next one.
+  void execute(std::size_t i, const coppice::detail::stop_sequence& stop) {
+    auto& n = at(i);
+    auto& home = coppice::detail::core_of(n.executor->system());
+    group_hosts& hosts = cluster_shell_access::of(*n.cluster).hosts();
+    coppice::detail::cell* const top = detail_ref::get(n.top);
+    std::function<bool()> is_complete = [top] {
+      return !top || top->state() == coppice::detail::cell_state::ended;
+    };
+    switch (stop.current()) {
+      using enum coppice::detail::stop_sequence::step;
+      case finish_jobs:
+        is_complete = [this, &home] { return home.attempts.drain(time.since_origin() / 1ms); };
+        break;
+      case drain: {
+        coppice::detail::prepare_drain(home, stop);
+        n.handing_over = true;
+        const bool alone =
+            options.nodes.size() == 1 && !coppice::detail::drain_board::of(home).has_followers();
+        if (!alone) hosts.drain(true);
+        is_complete = [&hosts, alone] { return alone || hosts.has_left(); };
+        break;
+      }
+      case stop_tree:
+        say(n.label, "stops its tree");
+        if (top) coppice::detail::request_stop(*top, stop);
+        break;
+      case kill_tree: top->kill(exit_reason::killed()); break;
+      case leave_cluster:
+      case stop_threads: return leave(i, stop.limit());  // the process ends once it has left
+    }
+    when(i, is_complete, time.now() + stop.limit(), [this, i, stop](bool has_succeeded) {
+      auto next = stop;
+      next.advance(has_succeeded, time.now());
+      execute(i, next);
     });
+  }
+
+  void leave(std::size_t i, std::chrono::milliseconds deadline) {
+    auto& n = at(i);
+    if (!n.executor || n.parting) return;
+    say(n.label, "is told to stop within " + in_milliseconds(deadline));
+    n.parting = true;
+    n.parts_by = time.now() + deadline;
+    cluster_shell_access::of(*n.cluster).leave(deadline);
+    parting(i, n.life);
+  }
+
+  void set_drained(simulated_node& n, bool on) {
+    say(n.impl_->label, on ? "is drained" : "is undrained");
+    cluster_shell_access::of(n.cluster()).hosts().drain(on);
   }
 
   void go_on(std::size_t i) {
@@ -537,39 +579,22 @@ bool simulation::run_on(std::size_t node, const std::function<void(simulated_nod
   return true;
 }
 
+void simulation::drain(std::size_t node) {
+  run_on(node, [this](simulated_node& n) { impl_->set_drained(n, true); });
+}
+void simulation::undrain(std::size_t node) {
+  run_on(node, [this](simulated_node& n) { impl_->set_drained(n, false); });
+}
+
 void simulation::shut_down(std::size_t node, std::chrono::milliseconds deadline) {
   auto& n = impl_->at(node);
   if (!n.executor || n.parting || std::exchange(n.shutting_down, true)) return;
   impl_->say(n.label, "shuts down gracefully within " + in_milliseconds(deadline));
-  group_hosts& hosts = cluster_shell_access::of(*n.cluster).hosts();
-  auto& home = coppice::detail::core_of(n.executor->system());
-  const bool alone = size() == 1 && !coppice::detail::drain_board::of(home).has_followers();
-  const time_point until = impl_->time.now() + deadline;
-  const auto drained = [&hosts, alone] { return alone || hosts.has_left(); };
-  const auto leave = [=, this] { stop(node, std::min(deadline / 2, longest_leave)); };
-  auto& attempts = home.attempts;
-  const auto drain = [=, this, &hosts, &home, &attempts] {
-    attempts.finish();
-    const time_point now = impl_->time.now();
-    const auto time = std::min<time_point::duration>((until - now) / 2, longest_drain);
-    hosts.limit_drain(std::chrono::duration_cast<std::chrono::milliseconds>(time));
-    coppice::detail::context_of(home).limit_finishing(home.clock.now(), (until - now) / 1ms);
-    if (!alone) hosts.drain(true);
-    impl_->when(node, drained, now + time, [=, this] { impl_->stop_tree(node, until, leave); });
-  };
-  const auto idle = [this, &attempts] { return attempts.drain(now() / 1ms); };
-  impl_->when(node, idle, impl_->time.now() + coppice::detail::attempt_gate::share_of(deadline),
-              drain);
+  impl_->execute(node, {impl_->time.now(), deadline});
 }
 
 void simulation::stop(std::size_t node, std::chrono::milliseconds deadline) {
-  auto& n = impl_->at(node);
-  if (!n.executor || n.parting) return;
-  impl_->say(n.label, "is told to stop within " + in_milliseconds(deadline));
-  n.parting = true;
-  n.parts_by = impl_->time.now() + deadline;
-  cluster_shell_access::of(*n.cluster).leave(deadline);
-  impl_->parting(node, n.life);
+  impl_->leave(node, deadline);
 }
 
 void simulation::end(std::size_t node, crash how) {

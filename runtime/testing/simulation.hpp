@@ -186,9 +186,14 @@ class simulation {
   /// Calls `action` with the node's clock up to date, then schedules the actors that it has woken.
   /// Returns false, without calling it, if the node is down or stalled.
   bool run_on(std::size_t node, const std::function<void(simulated_node&)>& action);
-  /// Begins a graceful shutdown, as SIGTERM does on a real node: finishes running jobs, drains the
-  /// groups, stops the tree given to `plant`, then leaves the cluster. A tree that does not stop in
-  /// time is killed.
+  /// Like `coppice drain`: the node keeps running, and its groups hand their work to other nodes.
+  /// It returns at once, so advance the simulation. It does nothing if the node is down or stalled.
+  void drain(std::size_t node);
+  /// Like `coppice undrain`: ends a drain, so that the node's groups get work again.
+  void undrain(std::size_t node);
+  /// Begins a graceful shutdown, with the steps and deadlines of SIGTERM on a real node: finishes
+  /// running jobs, drains the groups, stops the tree given to `plant`, then leaves the cluster. A
+  /// tree that does not stop in time is killed. From the drain on, the node is not ready.
   void shut_down(std::size_t node, std::chrono::milliseconds deadline = std::chrono::seconds{25});
   /// Leaves the cluster and ends within the deadline, without draining or stopping actors first.
   void stop(std::size_t node, std::chrono::milliseconds deadline);

@@ -12,11 +12,10 @@ namespace coppice::wire {
 
 namespace {
 
-constexpr std::size_t call_fields = 3, partition_fields = 6, attempt_fields = 9, offer_fields = 10;
+constexpr std::size_t call_fields = 3, partition_fields = 6, attempt_fields = 9;
 
 void write_mark(detail::writer& to, const detail::call_mark& mark) {
-  const std::size_t fields = mark.is_offer                           ? offer_fields
-                             : mark.delivery || mark.repeated        ? attempt_fields
+  const std::size_t fields = mark.delivery || mark.repeated          ? attempt_fields
                              : mark.lane.empty() && mark.key.empty() ? call_fields
                                                                      : partition_fields;
   to.array(fields);
@@ -32,7 +31,6 @@ void write_mark(detail::writer& to, const detail::call_mark& mark) {
   to.integer(mark.delivery ? mark.delivery->timeout : 0);
   if (mark.delivery) detail::encode(to, mark.delivery->progress);
   else to.array(0);
-  if (fields == offer_fields) to.boolean(mark.is_offer);
 }
 
 bool read_mark(detail::reader& from, route& into) {
@@ -52,8 +50,7 @@ bool read_mark(detail::reader& from, route& into) {
       !detail::decode(from, into.progress))
     return false;
   into.timeout = std::clamp<std::int64_t>(timeout, 0, detail::longest_wait.count());
-  if (fields < offer_fields) return true;
-  return from.boolean(mark.is_offer) && skip_rest(from, fields - offer_fields);
+  return skip_rest(from, fields - attempt_fields);
 }
 
 }  // namespace

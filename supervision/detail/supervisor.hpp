@@ -244,6 +244,8 @@ class supervisor
   /// Null: there is none.
   detail::cell* child_at(child_index child) const { return book_->at(child); }
   bool is_parked(child_index child) const { return mind_->state(child) == child_state::parked; }
+  const child_options& options_of(child_index child) const { return mind_->spec(child); }
+  bool children_have_max_wait() const noexcept { return book_->max_wait.count() > 0; }
   /// Another number for each supervisor and incarnation.
   std::uint64_t chance() const;
 

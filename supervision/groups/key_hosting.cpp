@@ -4,8 +4,8 @@
 #include <coppice/supervision/groups/key_router_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/supervision/groups/key_buffer_private.hpp>
 #include <coppice/supervision/groups/lease_news_private.hpp>
 
 #include <algorithm>
@@ -15,8 +15,8 @@ namespace coppice::detail {
 
 namespace {
 
-/// Without a hand-over, other nodes may route differently for a moment. An actor whose key has
-/// moved is therefore passivated only after this delay.
+/// After a failure, other nodes may route a durable key differently for a moment. A second instance
+/// is therefore passivated only after this delay.
 constexpr tick passivation_delay = 1'000;
 /// A second instance of a singleton stays for this long after another node has last used it.
 constexpr tick spare_singleton_ms = 5'000;
@@ -24,9 +24,6 @@ constexpr tick spare_singleton_ms = 5'000;
 constexpr tick singleton_head_start_ms = 2'000;
 /// How often the group checks that its always-on actors are running on the right node.
 constexpr tick placement_check_interval = 10'000;
-/// How often departing actors are checked, unless there are thousands.
-constexpr tick departure_poll_interval = 10;
-constexpr std::size_t many_departures = 1'000;
 
 const std::string singleton_key = "0";
 
@@ -38,130 +35,101 @@ const node_type lease_news::type_record{&discard, nullptr, node_kind::control};
 
 void keyed_group::router::accept(std::string&& key, node* x) {
   const bool is_request = x->type->kind == node_kind::request;
-  if (accepts(key, *x)) {
-    note_forwarded(key, *x);
-    group_.serve(std::move(key), x);
-  } else if (is_request) {
-    refuse(static_cast<request*>(x), errc::moved,
-           leaving_ ? "the node is being drained" : "the key has moved to another node");
-  } else {
-    // It may come from this node's own senders, by way of a singleton that could not start.
-    take_event(std::move(key), x, group_.limits_.alone);
+  if (!accepts(key, is_request)) {
+    if (!is_request) return take_event(std::move(key), x);
+    return refuse(static_cast<request*>(x), errc::moved,
+                  leaving_ ? "the node is being drained" : "the key has moved to another node");
   }
+  // The key is needed afterwards only for a second instance.
+  if (!moves_.contains(key) && !group_.limits_.alone &&
+      (group_.all_.contains(key) || !rules().is_foreign(key, now())))
+    return group_.serve(std::move(key), x);
+  group_.serve(std::string{key}, x);
+  note_forwarded(key);
 }
 
-/// This precedes the release, so the next host has the messages before their senders' newer ones.
-void keyed_group::router::pass_on(node* first) {
-  const auto next = rules().owner_of(singleton_key, now());
-  const bool has_next = next && *next != placement::here;
-  while (node* const x = first) {
-    first = std::exchange(x->next, nullptr);
-    if (has_next) forward_event(singleton_key, x, *next);
-    else take_event(std::string{singleton_key}, x, true);
-  }
-  if (!has_next) return;
-  for (auto at = waiting_.begin(); at != waiting_.end();) {
-    const auto each = at++;
-    if (!each->second.event) continue;
-    forward_event(singleton_key, each->second.event, *next);
-    --each->second.call->waiting();
-    held_reserve_.settle(--held_events_, max_held_events);
-    waiting_.erase(each);
-  }
-}
-
-bool keyed_group::router::accepts(const std::string& key, const node& x) {
-  const bool is_request = x.type->kind == node_kind::request;
-  // A partition that runs beside its owner would lose most conflicts, and then the message.
-  if (!is_request && group_.limits_.always > 0 && !group_.limits_.alone)
-    return rules().knows_hosts() && !rules().is_foreign(key, now());
-  if (const auto own = spares_singleton() ? group_.all_.find(key) : group_.all_.end();
-      own != group_.all_.end() && !is_callback(x, *own->second.actor))
-    return false;
-  const call_mark* const mark = is_request ? static_cast<const request&>(x).mark() : nullptr;
-  if (mark && mark->is_offer)
-    return departures_.contains(key) ? departures_.accepts_late_request(key, x) : has_actor(key);
-  if (!rules().hands_over()) return !is_request || !leaving_;
+bool keyed_group::router::accepts(const std::string& key, bool is_request) {
+  if (moves_.is_transferring(key)) return false;
+  const key_list& own = rules().own_keys();
+  if (own.find(key) != key_listing::gone) return true;
   if (group_.limits_.alone) {
     const singleton_claim claim = rules().state().claim;
-    if (claim == singleton_claim::releasing) return !rules().may_release();
+    if (claim == singleton_claim::releasing) return !rules().is_outdone();
     return !leaving_ && (durable_ || claim == singleton_claim::running);
   }
-  if (leaving_ && !rules().has_successor()) {
-    const placement::destination to = rules().route(key, now());
-    return has_actor(key) ||
-           (to.what == placement::destination::kind::send && to.node == placement::here);
-  }
-  // The sender may route by an earlier view, or may be unable to reach the owner.
-  if (!rules().may_release() || (!leaving_ && !rules().is_agreed())) return true;
-  if (departures_.contains(key))
-    return is_request ? departures_.accepts_late_request(key, x) : has_actor(key);
-  return has_actor(key) || !rules().is_foreign(key, now());
+  // The sender may route by an earlier view, and the key will then be listed.
+  if (rules().knows_hosts() && !own.is_sealed()) return true;
+  // A partition that runs beside its owner would lose most conflicts, and then the message.
+  if (!is_request && group_.limits_.always > 0)
+    return rules().knows_hosts() && !rules().is_foreign(key, now());
+  if (durable_) return !is_request || !leaving_;
+  if (group_.all_.contains(key) && !moves_.contains(key)) return true;
+  // A sender with another view may be unable to reach the owner.
+  return !rules().is_foreign(key, now()) || (!leaving_ && !own.is_agreed());
 }
 
-/// A singleton whose subtree cannot start would pass its messages on to actors that never run. They
-/// wait for its move instead.
-bool keyed_group::router::spares_singleton() const {
-  return singleton_.expects_move(now()) && rules().has_successor();
+bool keyed_group::router::accepts_transfer(const std::string& key) {
+  return runs_here_ && hold_ == group_hold::none && accepts(key, true);
 }
 
-bool keyed_group::router::has_actor(const std::string& key) const {
-  const auto found = group_.all_.find(key);
-  return found != group_.all_.end() && !found->second.leaving && !has_ended(found->second);
-}
-
-/// Makes sure that an actor ends which a node with another view has used here.
-void keyed_group::router::note_forwarded(const std::string& key, node& x) {
-  const bool is_handed_over = rules().hands_over() && !group_.limits_.alone;
+void keyed_group::router::note_forwarded(const std::string& key) {
+  if (!group_.all_.contains(key)) return;
   if (group_.limits_.alone) {
     if (rules().state().claim != singleton_claim::none) return;
-    departures_.put_off(key, now() + (leaving_ ? 0 : spare_singleton_ms));
-    schedule_scan(0);
-  } else if (departures_.contains(key)) {
-    if (is_handed_over && x.type->kind == node_kind::request)
-      departures_.add_late_request(key, static_cast<request&>(x));
-    else if (group_.limits_.always == 0)
-      departures_.put_off(key, now() + (leaving_ || is_handed_over ? 0 : passivation_delay));
-  } else if (leaving_) {
-    schedule_scan(departure_poll_interval);
-  } else if (group_.limits_.always == 0 && !group_.all_.contains(key) &&
-             rules().is_foreign(key, now())) {
-    schedule_scan(passivation_delay);
+    moves_.add_unlisted(key, now() + (leaving_ ? 0 : spare_singleton_ms));
+  } else if (rules().own_keys().is_sealed() && rules().is_foreign(key, now()) &&
+             (group_.limits_.always == 0 || !moves_.contains(key))) {
+    // A partition stays until the next scan.
+    if (group_.limits_.always > 0 && !leaving_) return;
+    moves_.add_unlisted(key, now() + (leaving_ ? 0 : passivation_delay));
   }
+  if (moves_.contains(key) && review_at_ == 0) review_soon();
+}
+
+bool keyed_group::router::runs(const std::string& key) {
+  const auto found = group_.all_.find(key);
+  return !group_.limits_.alone && found != group_.all_.end() && !found->second.leaving &&
+         !has_ended(found->second) && !rules().is_foreign(key, now());
 }
 
 // ---- changes of the placement -------------------------------------------------------------------
 
 void keyed_group::router::update_nodes(group_peers&& elsewhere) {
-  hold_ = elsewhere.hold;
+  const bool has_new_hold = std::exchange(hold_, elsewhere.hold) != elsewhere.hold;
   drained_ = elsewhere.drained;
   told_empty_ = false;
   if (!std::exchange(leaving_, elsewhere.leaving)) drained_at_ = now();
   wrong_store_ = durable_ && elsewhere.wrong_store;
+  const std::uint64_t routes = rules().routes_version();
   placed_.update(std::move(elsewhere.members));
-  departures_.cancel_if([this](const std::string& key) { return !rules().is_foreign(key, now()); });
-  if (!rules().hands_over()) {
-    // These move without waiting for a request.
-    if (group_.limits_.always > 0 || hold_ == group_hold::held_back) list_departures();
-    if (group_.limits_.always == 0) scan_at_ = now() + (leaving_ ? 0 : passivation_delay);
-    // A partition's previous owner gets time to close it, unless it cannot.
-    else schedule_scan(leaving_ || rules().has_lost_host() ? 0 : passivation_delay);
-  }
-  on_placement();
+  const bool has_new_routes = has_new_hold || routes != rules().routes_version();
+  // A bypass begins and ends without a new view, and leaves second instances.
+  if ((durable_ || is_held_back()) && has_new_routes)
+    schedule_scan(leaving_ || is_held_back() || group_.limits_.always > 0 ? 0 : passivation_delay);
+  const std::vector<listed_key> none;
+  on_placement(has_new_routes || group_.limits_.alone ? nullptr : &none);
   for (const std::uint32_t partition : rules().closed_elsewhere())
     if (partition < group_.limits_.always && group_.cell_->state() == cell_state::running)
       group_.start_if_served(std::to_string(partition));
 }
 
-void keyed_group::router::on_partition_closed(const std::string& key) {
-  if (!rules().is_foreign(key, now())) return;
-  rules().on_partition_closed(static_cast<std::uint32_t>(number_in(key)));
-  placed_.publish();
+void keyed_group::router::on_placement(const std::vector<listed_key>* keys) {
+  review();
+  if (!keys) serve_all();
+  else
+    for (const listed_key& each : *keys) serve(each.key, true);
+  set_alarm();
 }
 
-void keyed_group::router::on_placement() {
-  review();
-  serve();
+void keyed_group::router::on_key_left(const std::string& key) {
+  serve(key, true);
+  review_soon();
+}
+
+void keyed_group::router::on_held(const std::string& key, const node& x, bool must_end) {
+  moves_.on_held(key, x, must_end);
+  review_at_ = review_at_ == 0 ? moves_.next_due() : std::min(review_at_, moves_.next_due());
+  set_alarm();
 }
 
 void keyed_group::router::schedule_scan(tick delay) {
@@ -170,9 +138,9 @@ void keyed_group::router::schedule_scan(tick delay) {
   set_alarm();
 }
 
-void keyed_group::router::list_departures() {
-  for (const auto& [key, e] : group_.all_)
-    if (rules().is_foreign(key, now())) departures_.add(key, now());
+void keyed_group::router::review_soon() {
+  review_at_ = now();
+  set_alarm();
 }
 
 void keyed_group::router::review() {
@@ -180,51 +148,95 @@ void keyed_group::router::review() {
   if (is_scan_due) scan_at_ = 0;
   review_at_ = 0;
   if (group_.cell_->state() != cell_state::running) return;
-  if (group_.limits_.alone) {
-    review_singleton();
-  } else if (rules().hands_over()) {
-    review_plain_keys(is_scan_due);
-  } else {
-    was_agreed_ = false;
-    if (is_scan_due) list_departures();
-    if (departures_.advance(true, false))
-      schedule_scan(leaving_ ? departure_poll_interval : passivation_delay);
-  }
-  if (group_.limits_.always > 0) {
-    group_.at_home_.clear();
-    for (std::uint32_t i = 0; i < group_.limits_.always; ++i)
-      if (serves(std::to_string(i))) group_.at_home_.push_back(i);
-    if (is_scan_due) group_.start_always_on();
-    if (!std::exchange(knew_hosts_, rules().knows_hosts()) && knew_hosts_)
-      schedule_scan(passivation_delay);
-    schedule_scan(placement_check_interval);
-  }
-  if (!departures_.empty())
-    review_at_ = now() + departure_poll_interval + static_cast<tick>(departures_.size() / 100);
+  if (group_.limits_.alone) review_singleton();
+  else review_keys(is_scan_due);
+  if (group_.limits_.always > 0) review_partitions(is_scan_due);
+  group_.expire_placeholders();
+  review_at_ = moves_.next_due();
+  if (!group_.blocked_.empty() && (review_at_ == 0 || review_at_ > now() + placement::poll_ms))
+    review_at_ = now() + placement::poll_ms;
   if (group_.has_shards_) publish_stalls();
+  tell_if_empty();
   placed_.publish();
 }
 
-void keyed_group::router::review_plain_keys(bool is_scan_due) {
-  const bool has_agreed = !std::exchange(was_agreed_, rules().is_agreed()) && was_agreed_;
+void keyed_group::router::review_keys(bool is_scan_due) {
+  const key_list& own = rules().own_keys();
+  const bool has_agreed = !std::exchange(was_agreed_, own.is_agreed()) && was_agreed_;
   // While the nodes disagree, a node that cannot reach the owner keeps the actors that it uses.
-  const bool is_strict = was_agreed_ || leaving_;
-  if (rules().may_release()) {
-    const bool is_new_view = std::exchange(scanned_view_, rules().view()) != rules().view();
-    if (is_new_view || has_agreed || (is_scan_due && is_strict)) list_departures();
-  }
+  const bool lists =
+      own.is_sealed() && (std::exchange(listed_view_, rules().view()) != rules().view() ||
+                          (has_agreed && !durable_ && !moves_.empty()));
+  if (!own.is_sealed()) listed_view_ = 0;
+  if (lists || (is_scan_due && (own.is_sealed() || is_held_back())))
+    for (const auto& [key, e] : group_.all_) {
+      if (!rules().is_foreign(key, now())) continue;
+      if (lists) moves_.list(key);
+      else if (!moves_.contains(key)) moves_.add_unlisted(key, now());
+    }
   // If a key and a singleton called each other in `stopping`, neither would have a successor.
-  const bool is_singleton_first =
-      context_.departing_singletons > 0 && now() - drained_at_ < singleton_head_start_ms;
-  if (departures_.advance(rules().may_release() && !is_singleton_first,
-                          is_strict || !rules().may_release()))
-    schedule_scan(passivation_delay);
-  if (!rules().may_release()) return;
-  std::vector<std::string_view> kept = departures_.keys();
-  if (rules().is_last_resort())
-    for (const auto& [key, e] : group_.all_) kept.emplace_back(key);
-  rules().on_kept_keys(kept, now());
+  moves_.advance(context_.departing_singletons == 0 ||
+                 now() - drained_at_ >= singleton_head_start_ms);
 }
+
+/// Also for a singleton, whose one partition its own review has started.
+void keyed_group::router::review_partitions(bool is_scan_due) {
+  group_.at_home_.clear();
+  for (std::uint32_t i = 0; i < group_.limits_.always; ++i) {
+    std::string key = std::to_string(i);
+    if (!serves(key) || moves_.contains(key)) continue;
+    group_.at_home_.push_back(i);
+    if (!group_.limits_.alone && knew_hosts_ && !group_.all_.contains(key))
+      group_.start_if_served(std::move(key));
+  }
+  if (is_scan_due && rules().knows_hosts()) {
+    knew_hosts_ = true;
+    if (!group_.limits_.alone || !is_moving(singleton_key)) group_.start_always_on();
+  }
+  if (rules().knows_hosts())
+    schedule_scan(knew_hosts_ ? placement_check_interval : passivation_delay);
+}
+
+bool keyed_group::router::lets_depart(const std::string& key) {
+  if (!rules().is_foreign(key, now())) return moves_.contains(key);
+  if (!group_.limits_.alone && !moves_.contains(key) && rules().own_keys().is_sealed())
+    moves_.add_unlisted(key, now());
+  review_soon();
+  return true;
+}
+
+bool keyed_group::router::on_left(entry& e, leftover* left) {
+  const bool moves = moves_.on_ended(e, left);
+  if (group_.limits_.alone) {
+    singleton_.on_left();
+    proven_at_ = 0;
+    rules().on_released(now());
+  } else if (group_.limits_.always > 0 && rules().is_foreign(*e.key, now()) &&
+             rules().own_keys().find(*e.key) == key_listing::gone) {
+    rules().on_partition_closed(static_cast<std::uint32_t>(number_in(*e.key)));
+  }
+  if (moves || leaving_ || group_.limits_.always > 0) review_soon();
+  return moves;
+}
+
+/// The actors of a drained node go on to their owners, and so do the messages that wait here.
+placement_shell::stop_work keyed_group::router::prepare_stop() {
+  using enum placement_shell::stop_work;
+  if (!rules().has_successor() && rules().knows_hosts()) return none;
+  if (leaving_) moves_.hurry();
+  if (leaving_ && moves_.has_actors()) return actors;
+  const bool is_receiving = leaving_ && runs_here_ && !rules().own_keys().is_sealed();
+  const auto is_moving = [this](const known_queue& q) {
+    return rules().route(q.first, now()).what == placement::destination::kind::moving;
+  };
+  return (leaving_ && !moves_.empty()) || is_receiving || held_events_ > 0 ||
+                 ((leaving_ || !runs_here_) && group_.cell_->depth() > 0) ||
+                 std::ranges::any_of(queues_, is_moving)
+             ? messages
+             : none;
+}
+
+// ---- singletons ---------------------------------------------------------------------------------
 
 void keyed_group::router::count_departing_singleton(bool is_departing) {
   if (std::exchange(is_singleton_departing_, is_departing) == is_departing) return;
@@ -233,51 +245,59 @@ void keyed_group::router::count_departing_singleton(bool is_departing) {
 }
 
 void keyed_group::router::review_singleton() {
-  if (!rules().is_foreign(singleton_key, now()))
-    departures_.cancel_if([](const std::string&) { return true; });
-  else if (group_.all_.contains(singleton_key)) departures_.add(singleton_key, now());
-  placed_.publish();  // its flush may allow the release
-  if (departures_.advance(rules().may_release(), false)) schedule_scan(departure_poll_interval);
-  count_departing_singleton(leaving_ && !departures_.empty());
-  const auto found = group_.all_.find(singleton_key);
-  if (found != group_.all_.end()) {
+  if (proven_at_ > now()) schedule_scan(proven_at_ - now());
+  else if (std::exchange(proven_at_, 0) != 0) rules().on_started(now());
+  if (const auto due = failures_.due(); due && now() < *due) {
+    schedule_scan(*due - now());
+  } else if (due && group_.all_.contains(singleton_key) && rules().give_way(now())) {
+    failures_.give_up();
+    log(group_, log_level::warning, "the singleton cannot start on this node; trying another node",
+        {{"singleton", group_.path()}});
+  }
+  if (group_.all_.contains(singleton_key) && rules().is_foreign(singleton_key, now()) &&
+      !moves_.contains(singleton_key)) {
+    if (!rules().is_outdone()) moves_.list(singleton_key);
+    else moves_.add_unlisted(singleton_key, now());
+  }
+  moves_.advance(true);
+  count_departing_singleton(leaving_ && moves_.has_actors());
+  if (const auto found = group_.all_.find(singleton_key); found != group_.all_.end()) {
     if (found->second.leaving) rules().on_release_required(now());
     else report_start(singleton_.on_time(now()));
-    return;
+    return group_.flush(singleton_key);
   }
-  singleton_.on_left();
+  if (!rules().has_given_way()) failures_ = {};
   if (!serves(singleton_key)) rules().on_released(now());
-  placed_.publish();
   if (!serves(singleton_key)) return;
   singleton_.on_attempt(now());
-  if (singleton_.expects_move(now())) schedule_scan(singleton_progress::move_ms);
+  schedule_scan(singleton_progress::move_ms);
   group_.start_always_on();
 }
 
-bool keyed_group::router::lets_depart(const std::string& key) {
-  if (!rules().is_foreign(key, now())) return false;
-  departures_.add(key, now());
+/// A subtree that cannot start would lose the messages that its singleton passes on.
+bool keyed_group::router::spares_singleton() const {
+  return singleton_.expects_move(now()) && rules().has_successor();
+}
+
+bool keyed_group::router::is_singleton_down() const {
+  return singleton_.has_failed() ||
+         (!durable_ && group_.all_.at(singleton_key).actor->state() != cell_state::running);
+}
+
+void keyed_group::router::on_lease_lost() {
+  rules().on_lease(0, now());
   review_soon();
-  return true;
-}
-
-void keyed_group::router::review_soon() {
-  if (departures_.size() >= many_departures || (!leaving_ && departures_.empty())) return;
-  review_at_ = now();
-  set_alarm();
-}
-
-void keyed_group::router::on_singleton_ended(bool is_for_good) {
-  if (is_for_good) rules().on_released(now());
-  else rules().on_lease(0, now());
-  review_at_ = now();
-  set_alarm();
 }
 
 void keyed_group::router::on_lease_news(std::uint64_t term) {
-  if (term == lease_news::wanted_elsewhere) rules().on_release_required(now());
-  else rules().on_lease(term, now());
-  on_placement();
+  if (term == lease_news::wanted_elsewhere) {
+    rules().on_release_required(now());
+  } else {
+    rules().on_lease(term, now());
+    singleton_.on_attempt(now());
+    schedule_scan(singleton_progress::move_ms);
+  }
+  on_placement(nullptr);
 }
 
 // ---- reports ------------------------------------------------------------------------------------
@@ -298,8 +318,8 @@ void keyed_group::router::publish_stalls() {
 /// On a drained node, tells the registry once nothing is left to hand over, or no node can take it.
 void keyed_group::router::tell_if_empty() {
   if (!leaving_ || told_empty_ || !registry_) return;
-  const placement_state& own = rules().state();
-  if (rules().has_successor() && (!own.is_sealed || own.keeps_any() || !group_.all_.empty()))
+  if (rules().has_successor() &&
+      (!rules().own_keys().is_sealed() || !moves_.empty() || !group_.all_.empty()))
     return;
   told_empty_ = true;
   registry_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
@@ -316,14 +336,15 @@ void keyed_group::router::follow_singleton_start(const control_node& report, boo
   if (is_leaving || start == singleton_progress::outcome::open) return;
   report_start(start);
   if (singleton_.expects_move(now())) schedule_scan(singleton_progress::move_ms);
-  if (!waiting_.empty()) serve();
+  group_.flush(singleton_key);
+  review_soon();
 }
 
 void keyed_group::router::report_start(singleton_progress::outcome start) {
   using enum singleton_progress::outcome;
-  if (!registry_ || start == open) return;
-  registry_->send(new event_node<singleton_start>(
-      {detail_ref::make<group_ref>(group_.cell_), start == failed}));
+  if (start == open) return;
+  failures_.report(start == failed, now());
+  proven_at_ = start == started ? now() + singleton_progress::relapse_ms : 0;
   if (start == started && context_.nodes > 1 && listens(*group_.cell_, log_level::info))
     log(*group_.cell_, log_level::info, "the singleton has started on this node", {});
 }

@@ -3,13 +3,14 @@
 
 #include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/wait_budget.hpp>
-#include <coppice/supervision/groups/departures_private.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
+#include <coppice/supervision/groups/key_moves_private.hpp>
 #include <coppice/supervision/groups/placement_shell_private.hpp>
 #include <coppice/supervision/groups/singleton_progress_private.hpp>
+#include <coppice/supervision/groups/start_failures_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -17,8 +18,15 @@
 #include <memory>
 #include <random>
 #include <string>
+#include <unordered_map>
+#include <utility>
 
 namespace coppice::detail {
+
+inline constexpr const char* held_back_refusal =
+    "the node is held back, because its build cannot read the stored data or its peers speak "
+    "another protocol, and no other node serves the group; the request was not executed: see "
+    "`coppice status`";
 
 /// Executes the `placement` of a keyed group that runs on several nodes: sends each message to its
 /// key's owner or holds it, and starts and stops the local actors whose keys move.
@@ -29,40 +37,58 @@ class keyed_group::router final : placement_shell::owner {
 
   void take(std::string&& key, node* x, bool sent_on);
   void came_back(routed_request&& x, std::size_t from_place);
-  /// Retries the waiting messages.
-  void serve();
+  /// Retries the messages that have waited for a reply.
+  void on_replies();
+  /// Routes a request from the mailbox of a moving actor, and returns its placeholder.
+  moving_item adopt(const std::string& key, request* x);
+  /// The key's transfer is complete.
+  void on_key_left(const std::string& key);
   group_state state() const;
-  /// Passes a message to an actor, or to another node's group.
-  void deliver(cell& to, node* x) const;
+  placement_shell& placed() noexcept { return placed_; }
+  bool is_member(std::string_view node) const { return rules().find_member(node) != nullptr; }
+  bool is_durable() const noexcept { return durable_; }
+  bool is_drained() const noexcept { return leaving_; }
+  bool is_held_back() const noexcept { return hold_ == group_hold::held_back; }
+  bool is_refusing() const { return is_held_back() && !rules().has_successor(); }
 
   // The local actors: key_hosting.cpp.
   void update_nodes(group_peers&& elsewhere);
   /// Whether the key's always-on actor runs on this node.
   bool serves(const std::string& key) { return rules().serves(key, now()); }
-  /// Lets an always-on actor finish and end if another node owns its key. False: none does.
+  bool accepts_transfer(const std::string& key);
+  /// Makes sure that an actor ends which a node with another view has used here.
+  void note_forwarded(const std::string& key);
+  std::size_t moving_actors() const noexcept { return moves_.actors(); }
+  bool is_moving(const std::string& key) const { return moves_.contains(key); }
+  void on_held(const std::string& key, const node& x, bool must_end);
+  /// Lets an always-on actor end if another node owns its key. False: none does.
   bool lets_depart(const std::string& key);
-  /// A departing actor has finished its work, or has ended.
+  /// The actor has ended for good. True: it moves, with what it has left.
+  bool on_left(entry& e, leftover* left);
   void review_soon();
-  /// `is_for_good`: false if it only has to get its lease again.
-  void on_singleton_ended(bool is_for_good);
-  void on_partition_closed(const std::string& key);
+  void on_lease_lost();
   void on_lease_news(std::uint64_t term);
   /// `report`: one of the singleton itself, or a `subtree_news`.
   void follow_singleton_start(const control_node& report, bool is_leaving);
-  bool has_failed_to_start() const noexcept { return singleton_.has_failed(); }
-  /// Sends the one-way messages of a singleton that could not start to the next host: the list
-  /// from its mailbox, and then those that wait here.
-  void pass_on(node* first);
+  /// Whether the singleton's messages wait for the outcome of its start.
+  bool spares_singleton() const;
+  /// It could not start, or it waits for its lease and must not get it any more.
+  bool is_singleton_down() const;
 
  private:
-  /// A request, or a one-way message that uses `call` only for its key.
+  /// A request, or a one-way message.
   struct waiting_message : routed_request {
     node* event = nullptr;
     tick since = 0;
     wait_budget::share weight{};
   };
-  /// What waits ahead of a message for its key.
-  enum class blocker : std::uint8_t { none, events, request };
+  /// The messages that wait for one key. Only the first can be sent.
+  struct key_queue {
+    std::map<std::uint64_t, waiting_message> messages;  ///< by order
+    std::uint32_t rounds = 0;  ///< attempts without progress
+    std::pair<tick, std::uint64_t> retry{};  ///< its place in `retries_`
+  };
+  using known_queue = std::pair<const std::string, key_queue>;
   struct alarm : waiting {
     router* owner = nullptr;
   };
@@ -70,39 +96,41 @@ class keyed_group::router final : placement_shell::owner {
   placement& rules() noexcept { return placed_.rules(); }
   const placement& rules() const noexcept { return placed_.rules(); }
   tick now() const noexcept { return group_.cell_->now(); }
-  bool is_refusing() const { return hold_ == group_hold::held_back && !rules().has_successor(); }
+  bool is_waiting(const std::string& key) const {
+    return !queues_.empty() && queues_.contains(key);
+  }
 
-  /// Like `placement::route`, unless `spares_singleton`.
-  placement::destination route_of(const std::string& key);
-  /// `is_older`: than the messages that wait here.
-  void take_event(std::string&& key, node* x, bool is_older = false);
+  void take_event(std::string&& key, node* x);
   void take_request(std::string&& key, request* x);
   bool send(routed_request& x);
-  bool forward(routed_request& x, std::uint32_t to, bool is_offer = false);
   void forward_event(const std::string& key, node* x, std::uint32_t to);
-  bool send_to_old_actor(waiting_message& x, bool overtakes_events);
-  void wait(routed_request&& x);
-  bool serve_request(waiting_message& x, blocker earlier);
-  bool serve_event(waiting_message& x, bool is_blocked);
   void refuse(request* x, errc code, std::string why) const;
+  std::string why_none(const std::string& key);
+
+  // The waiting messages: key_queues.cpp.
+  void wait(routed_request&& x);
+  void enqueue(const std::string& key, std::uint64_t order, waiting_message x);
+  void serve(const std::string& key, bool has_new_route);
+  void serve_all();
+  bool serve_event(const std::string& key, waiting_message& x);
+  void give_up_waiting(waiting_message& x);
+  void plan_retry(known_queue& q);
   void set_alarm();
   void on_alarm();
-  std::string why_none(const std::string& key);
-  bool has_messages_to_finish() const override;
 
   // key_hosting.cpp
-  void on_placement() override;
+  void on_placement(const std::vector<listed_key>* keys) override;
+  placement_shell::stop_work prepare_stop() override;
+  bool runs(const std::string& key) override;
+  void on_duplicate(const std::string& key) override { moves_.on_duplicate(key); }
   void accept(std::string&& key, node* x);
-  bool accepts(const std::string& key, const node& x);
-  bool spares_singleton() const;
+  bool accepts(const std::string& key, bool is_request);
   void report_start(singleton_progress::outcome start);
-  bool has_actor(const std::string& key) const;
-  void note_forwarded(const std::string& key, node& x);
   void review();
   void review_singleton();
-  void review_plain_keys(bool is_scan_due);
+  void review_keys(bool is_scan_due);
+  void review_partitions(bool is_scan_due);
   void count_departing_singleton(bool is_departing);
-  void list_departures();
   void schedule_scan(tick delay);
   void publish_stalls();
   void tell_if_empty();
@@ -114,28 +142,26 @@ class keyed_group::router final : placement_shell::owner {
   const std::shared_ptr<group_ledger> ledger_;  ///< its places are the members' numbers
   const std::shared_ptr<pending_asks_by_key> pending_;
   placement_shell placed_;
-  departures departures_{group_};
+  key_moves moves_{group_, placed_};
   singleton_progress singleton_;
+  start_failures failures_;
+  tick proven_at_ = 0;  ///< when the singleton's start has lasted; zero: there is none to prove
   std::uint32_t drained_ = 0;  ///< the number of other, drained nodes that run the group
   bool leaving_ = false, wrong_store_ = false;  ///< this node
   group_hold hold_ = group_hold::none;
   tick drained_at_ = 0;
   bool told_empty_ = false, is_singleton_departing_ = false;
   std::uint64_t order_ = 0;  ///< of the last message that was held or tracked
-  /// The same for those that go ahead of all others. `order_` begins above this type's range.
-  std::uint32_t older_order_ = 0;
-  std::map<std::uint64_t, waiting_message> waiting_;  ///< by order
-  /// By key, the last request that was offered to an old actor. It may still be refused.
-  std::map<std::string, std::weak_ptr<pending_ask>> offered_;
-  std::size_t held_events_ = 0;  ///< the one-way messages in `waiting_`
+  std::unordered_map<std::string, key_queue> queues_;
+  std::map<std::pair<tick, std::uint64_t>, known_queue*> retries_;  ///< one for each queue
+  /// The waiting requests, by deadline and order.
+  std::map<std::pair<tick, std::uint64_t>, known_queue*> deadlines_;
+  std::size_t held_events_ = 0;  ///< the one-way messages in `queues_`
   reserve_share held_reserve_;
-  bool awaits_reply_ = false;  ///< a message waits behind a request in flight
   wait_budget budget_{*group_.cell_};
-  tick next_deadline_ = 0;  ///< the earliest in `waiting_`
-  std::uint32_t rounds_ = 0;  ///< consecutive retry rounds without progress
   tick scan_at_ = 0;  ///< when to look for actors that run on the wrong node; zero: never
-  tick review_at_ = 0;  ///< when to look at the departures again; zero: never
-  std::uint64_t scanned_view_ = 0;
+  tick review_at_ = 0;  ///< when to look at the moves again; zero: never
+  std::uint64_t listed_view_ = 0;  ///< the last one whose foreign keys were listed
   bool was_agreed_ = false, knew_hosts_ = false;  ///< at the last review
   std::minstd_rand random_;
   alarm alarm_;

@@ -6,13 +6,13 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/key_id_private.hpp>
-#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/memory_pressure.hpp>
 #include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/failure_kind.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
+#include <coppice/supervision/groups/key_buffer_private.hpp>
 #include <coppice/supervision/groups/lease_news_private.hpp>
 
 #include <algorithm>
@@ -21,9 +21,6 @@
 namespace coppice::detail {
 
 namespace {
-
-/// Events buffered for an actor that is being passivated: the default mailbox capacity.
-constexpr std::size_t max_buffered_events = 10'000;
 
 bool is_number_below(const std::string& key, std::uint32_t end) noexcept {
   const std::uint64_t number = number_in(key);
@@ -38,7 +35,7 @@ bool is_ordered_by_another_key(const node& x, const std::string& key) noexcept {
 }
 
 /// How many actors a search for an idle one examines.
-constexpr int most_looked_at = 64;
+constexpr int most_looked_at = 1'000;
 
 /// Whether passivation would discard state that is probably in use, such as a session's.
 bool has_recent_state(const cell& group, const cell& actor, tick asked_at) {
@@ -46,10 +43,6 @@ bool has_recent_state(const cell& group, const cell& actor, tick asked_at) {
   return !group.type().durable && actor.state() != cell_state::ended &&
          group.now() - asked_at < recent_ms;
 }
-
-/// How long after its last message an actor is kept for its postponed one-way messages although its
-/// group is full or memory is short.
-constexpr tick max_postponing_ms = 3'600'000;
 
 }  // namespace
 
@@ -60,12 +53,14 @@ keyed_setup::keyed_setup(const keyed_setup& other) = default;
 keyed_setup::keyed_setup(keyed_setup&& other) noexcept = default;
 keyed_setup::~keyed_setup() = default;
 
-keyed_group::keyed_group(const keyed_setup& setup, bool durable, maker make, waker wake)
+keyed_group::keyed_group(const keyed_setup& setup, bool durable, maker make, waker wake,
+                         std::span<const moving_codec> timers)
     : supervisor(setup.place, setup.build),
       limits_(setup.limits),
       has_shards_(durable && context_of(*cell_).is_key_stalled),
       make_(make),
       wake_(wake),
+      timer_codecs_(timers),
       router_(context_of(*cell_).nodes > 1 ? new router{*this, limits_.runs_here, durable}
                                            : nullptr) {
   alarm_.owner = this;
@@ -83,9 +78,9 @@ keyed_group::keyed_group(const keyed_setup& setup, bool durable, maker make, wak
 keyed_group::~keyed_group() {
   cell_->home().reclaimers.remove(this);
   alarm_.forget();
-  for (auto& [key, e] : all_)
-    for (node* x : take_buffered(e))
-      refuse(x, errc::stopped, "the group ended while the event waited");
+  for (auto& [key, held] : buffers_)
+    for (const moving_item& x : held->take_all())
+      if (x.message) drop_unhandled(x.message, *cell_);
 }
 
 void keyed_group::refuse(node* x, errc code, std::string why, std::uint8_t kind) const {
@@ -99,6 +94,11 @@ void keyed_group::refuse(node* x, errc code, std::string why, std::uint8_t kind)
   destroy(x);
 }
 
+bool keyed_group::is_valid_key(const std::string& key) const noexcept {
+  return limits_.always > 0 ? is_number_below(key, limits_.always)
+                            : !key.empty() && key.size() <= max_actor_key_bytes;
+}
+
 dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
   if (x->type->kind == node_kind::request) {
     cell_->detach_in_hand();
@@ -109,7 +109,7 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
            "a key must have 1 to " + std::to_string(max_actor_key_bytes) + " bytes; this one has " +
                std::to_string(key.size()),
            invalid_request_kind);
-  else if (limits_.always > 0 && !is_number_below(key, limits_.always))
+  else if (!is_valid_key(key))
     refuse(x, errc::invalid, "the group has no partition '" + id_of_key(key) + "'");
   else if (limits_.always == 0 && !limits_.alone && is_ordered_by_another_key(*x, key))
     refuse(x, errc::later,
@@ -126,6 +126,10 @@ dispatch_result keyed_group::take(request_node<stored_message>* x) {
 }
 
 void keyed_group::serve(std::string&& key, node* x) {
+  if (key_buffer* const held = find_buffer(key); held && held->is_kept) [[unlikely]] {
+    if (!held->fill(x)) held->add({.message = x});
+    return;
+  }
   if (cell_->home().memory == memory_pressure::critical && !has_memory_for(key, *x)) [[unlikely]]
     return refuse(x, errc::overloaded, memory_refusal,
                   static_cast<std::uint8_t>(cause_kind::low_memory));
@@ -138,38 +142,19 @@ void keyed_group::serve(std::string&& key, node* x) {
       e->asked_at = now;
       by_age_.splice(by_age_.end(), by_age_, e->place);
     }
-    e->used_at = e->asked_at;
-    if (x->type->kind != node_kind::request) e->has_had_events = true;
-    if (!e->leaving || is_callback(*x, *e->actor)) give(*e, x);
-    else buffer(*e, x);
+    const bool is_request = x->type->kind == node_kind::request;
+    const call_mark* const which = is_request ? static_cast<request*>(x)->mark() : nullptr;
+    if (which && which->is_sent_on() && context_of(*cell_).rules.one_place_at_a_time &&
+        !arrives_in_order(*e, *which))
+      return refuse(x, errc::moved, "an earlier request for this key is still in flight");
+    if (!hold(*e, x)) give(*e, x, false);
   } else {
     refuse(x, errc::limit,
            "the group has " + std::to_string(limits_.most) +
-               " actors, the limit set by `capacity`, and all of them are busy; raise "
-               "the limit, or let the actors stop their children when they no longer need them");
+               " actors, the limit set by `capacity`, and all of them are busy or in use; "
+               "raise the limit, or let the actors cancel their timers and stop their children "
+               "when they no longer need them");
   }
-}
-
-/// The buffer has the limits of the mailbox for which it is meant.
-void keyed_group::buffer(entry& e, node* x) const {
-  const std::uint32_t kib = weight_of(*x);
-  const bool is_heavy =
-      kib > 0 && e.buffered_kib > 0 && std::uint64_t{e.buffered_kib} + kib > e.actor->mailbox_kib();
-  if (is_heavy || (e.buffered.size() >= max_buffered_events &&
-                   !(x->type->kind == node_kind::event && e.actor->has_elastic_mailbox() &&
-                     cell_->home().reserve->admits(&e.buffered, *x))))
-    return refuse(x, errc::overloaded,
-                  std::to_string(e.buffered.size()) +
-                      " events are already waiting for an actor that is being passivated");
-  e.buffered_kib += kib;
-  e.buffered.push_back(x);
-}
-
-std::vector<node*> keyed_group::take_buffered(entry& e) const {
-  if (e.buffered.size() > max_buffered_events)
-    cell_->home().reserve->settle(&e.buffered, 0, max_buffered_events);
-  e.buffered_kib = 0;
-  return std::exchange(e.buffered, {});
 }
 
 bool keyed_group::is_stalled(const std::string& key) const {
@@ -198,42 +183,50 @@ bool keyed_group::arrives_in_order(entry& e, const call_mark& which) {
   return true;
 }
 
-void keyed_group::give(entry& to, node* x) const {
-  const auto deliver = [&] { return router_ ? router_->deliver(*to.actor, x) : to.actor->send(x); };
+/// `was_held`: the group has accepted it earlier, so the mailbox's limits no longer apply.
+void keyed_group::give(entry& to, node* x, bool was_held) const {
+  if (was_held || to.backlog > 0) [[unlikely]] {
+    const std::uint32_t depth = to.actor->depth();
+    to.backlog = was_held ? depth + 1 : std::min(to.backlog, depth);
+    was_held = was_held || (to.backlog > 0 && supervises(to) &&
+                            depth - to.backlog < options_of(to.index).capacity);
+  }
+  const auto deliver = [&] { return was_held ? to.actor->admit(x) : to.actor->send(x); };
+  ++to.uses;
+  to.has_had_events = to.has_had_events || x->type->kind != node_kind::request;
   if (x->type->kind != node_kind::request) return deliver();
   if (core& home = cell_->home(); home.is_screening && to.actor->state() == cell_state::down)
     if (const std::optional<error> why = home.screen->refusal_of_start(*to.actor, false))
       return refuse_screened(*to.actor, x, *why);
-  auto* const r = static_cast<request*>(x);
-  const call_mark* const which = r->mark();
-  if (which && which->is_sent_on() && context_of(*cell_).rules.one_place_at_a_time &&
-      !arrives_in_order(to, *which))
-    return refuse(x, errc::moved, "an earlier request for this key is still in flight");
   // Only the actor knows whether its handler really waits.
-  const bool may_be_cycle = waits_for(*to.actor, *r);
-  to.replies_due = std::max(to.replies_due, r->until);
+  const bool may_be_cycle = waits_for(*to.actor, *static_cast<request*>(x));
   deliver();
   if (may_be_cycle) to.actor->tell(control::refuse_cycles);
 }
 
-/// Replaces an actor whose address has ended. The requests in its mailbox went back to their
-/// senders, and later ones must not overtake them.
+/// Replaces an actor whose address has ended.
 void keyed_group::remake(entry& e) {
-  e.leaving = false;
-  e.arrived.clear();
+  // Unless it has handed them back, the requests in its mailbox have returned to their senders, and
+  // later ones must not overtake them.
+  if (!std::exchange(e.leaving, false)) e.arrived.clear();
+  e.uses = 0;
   made_ = &e;
   make_(*this, *e.key);
 }
 
 /// Returns null if the group is at its limit of actors.
-keyed_group::entry* keyed_group::find_or_make(std::string&& key) {
+keyed_group::entry* keyed_group::find_or_make(std::string&& key, bool ignores_capacity) {
   if (const auto found = all_.find(key); found != all_.end()) {
     entry& e = found->second;
     // The actor may have been stopped explicitly.
     if (has_ended(e)) remake(e);
     return &e;
   }
-  if (all_.size() >= limits_.most && !passivate_oldest()) return nullptr;
+  // Those that are ending or moving are about to make room.
+  const std::size_t departing = std::max(leaving_.size(), router_ ? router_->moving_actors() : 0);
+  if (all_.size() >= limits_.most + std::min<std::size_t>(departing, limits_.most) &&
+      !passivate_oldest(true) && !ignores_capacity)
+    return nullptr;
   const auto [at, added] = all_.emplace(std::move(key), entry{});
   entry& e = at->second;
   e.key = &at->first;
@@ -247,6 +240,7 @@ keyed_group::entry* keyed_group::find_or_make(std::string&& key) {
 
 void keyed_group::start_keyed(const std::string& key, const actor_type& type, factory_ref made_by) {
   entry& e = *made_;
+  actor_events_ = type.events;
   if (e.index != no_child && by_index_[e.index] == &e) by_index_[e.index] = nullptr;
   e.index = start_named({&type, made_by}, id_with_key(key));
   e.actor = cell_ptr{child_at(e.index)};
@@ -263,36 +257,15 @@ bool keyed_group::is_itself_idle(const entry& e) const {
   const cell& child = *e.actor;
   if (child.state() == cell_state::down)
     return supervises(e) && is_parked(e.index) && child.depth() == 0;
-  return child.state() == cell_state::running && !activity_of(child).is_busy();
+  return child.state() == cell_state::running && own_workload_of(child) == workload::none;
 }
 
-bool keyed_group::is_idle(const entry& e) const {
-  return is_itself_idle(e) && !workload_of(*e.actor).is_busy();
-}
-
-/// Children that never rest must not fill a group for good.
-bool keyed_group::may_evict(const entry& e) const {
-  if (!is_itself_idle(e) || keeps_postponed(e)) return false;
-  const workload work = workload_of(*e.actor);
-  const tick patience = work.has_passed_on ? busy_descendants::max_input_handler_ms
-                                           : busy_descendants::max_own_handler_ms;
-  return !work.is_busy() ||
-         (!work.own.is_busy() && !work.has_delegated && cell_->now() - e.used_at >= patience);
-}
-
-bool keyed_group::keeps_postponed(const entry& e) const {
-  return cell_->now() < std::max(e.used_at + max_postponing_ms, e.replies_due) &&
-         workload_of(*e.actor).has_postponed();
-}
-
-/// Whether an actor is in use although it is idle: passivation would end its children, or drop its
-/// postponed messages.
-bool keyed_group::has_dependents(const entry& e) const {
-  return e.actor->owned_count() > 0 || workload_of(*e.actor).has_postponed();
-}
-
-bool keyed_group::has_background_work(const entry& e) const {
-  return e.actor->has_timers() || e.actor->owned_count() > 0 || keeps_postponed(e);
+/// The one test for passivation, low memory and eviction. Only a full group ends idle children, or
+/// parents would fill it for good.
+bool keyed_group::may_passivate(const entry& e, bool is_full) const {
+  return is_itself_idle(e) && !detail::is_busy(*e.actor) && !e.actor->is_in_use() &&
+         (e.actor->owned_count() == 0 || is_full) && !find_buffer(*e.key) &&
+         !(router_ && router_->is_moving(*e.key));
 }
 
 /// Whether the actor has exited or was stopped, other than by passivation.
@@ -301,48 +274,26 @@ bool keyed_group::has_ended(const entry& e) {
 }
 
 void keyed_group::forget(entry& e) {
+  if (router_ && router_->is_moving(*e.key) && !e.leaving) return leave(e);
   if (by_index_[e.index] == &e) by_index_[e.index] = nullptr;
   by_age_.erase(e.place);
   all_.erase(all_.find(*e.key));
 }
 
 /// Returns false if the least recently used actors are all busy.
-bool keyed_group::passivate_oldest(bool spares_timers) {
-  int looked_at = 0;
-  entry* last_resort = nullptr;  // it would lose postponed messages
-  // A run of actors with postponed messages must not hide the idle ones, so the search passes up to
-  // this many without counting them.
-  std::size_t may_spare = std::min<std::size_t>(all_.size(), 1'000);
+bool keyed_group::passivate_oldest(bool is_full) {
   // Actors that wait for their shard do not count, or a run of them would hide the idle ones.
-  std::size_t may_skip = all_.size();
-  for (auto at = by_age_.begin(); at != by_age_.end() && looked_at < most_looked_at; ++looked_at) {
-    entry& e = **at++;
-    if (has_ended(e)) {
-      forget(e);
-      return true;
-    }
-    // A busy actor goes to the back as well, or 64 of them would hide all idle ones.
+  std::size_t left = std::min<std::size_t>(most_looked_at, all_.size());
+  for (std::size_t unseen = all_.size(); left > 0 && unseen > 0; --unseen) {
+    entry& e = *by_age_.front();
+    if (has_ended(e)) return forget(e), true;
+    // A busy actor goes to the back as well, or those at the front would hide all idle ones.
     by_age_.splice(by_age_.end(), by_age_, e.place);
     e.asked_at = cell_->now();
-    if (may_skip > 0 && is_stalled(*e.key)) {
-      --may_skip;
-      --looked_at;
-    }
-    const bool has_postponed = !spares_timers && workload_of(*e.actor).has_postponed();
-    if (has_postponed && may_spare > 0) {
-      --may_spare;
-      --looked_at;
-    }
-    if (!may_evict(e) || (spares_timers && has_background_work(e))) continue;
-    if (has_postponed) {
-      if (!last_resort) last_resort = &e;
-      continue;
-    }
-    leave(e);
-    return true;
+    if (may_passivate(e, is_full)) return leave(e), true;
+    if (!is_stalled(*e.key)) --left;
   }
-  if (last_resort) leave(*last_resort);
-  return last_resort != nullptr;
+  return false;
 }
 
 /// Under critical pressure, a new actor has to replace an idle one. A small group may still grow,
@@ -352,19 +303,19 @@ bool keyed_group::passivate_oldest(bool spares_timers) {
 bool keyed_group::has_memory_for(const std::string& key, const node& x) {
   constexpr std::size_t small_group = 64;
   if (limits_.always > 0 || all_.size() < small_group || all_.contains(key)) return true;
-  if (!is_refused_for_memory(cell_->home(), x)) return passivate_oldest(true) || !has_attempt(&x);
+  if (!is_refused_for_memory(cell_->home(), x)) return passivate_oldest() || !has_attempt(&x);
   // `passivate_oldest` must end its search before it reaches recent state.
   auto at = by_age_.begin();
   for (int looked_at = 0; at != by_age_.end() && looked_at < most_looked_at; ++looked_at, ++at) {
-    const entry& e = **at;
+    entry& e = **at;
     if (has_recent_state(*cell_, *e.actor, e.asked_at)) return false;
-    if (has_ended(e) || (is_idle(e) && !has_background_work(e))) break;
+    if (has_ended(e) || may_passivate(e)) break;
   }
-  return passivate_oldest(true);
+  return passivate_oldest();
 }
 
 /// Passivates up to a quarter of the actors, the least recently used first. Actors with recent
-/// state stay. So do those with timers, children or recently postponed messages.
+/// state stay, and so do those that are in use.
 void keyed_group::reclaim_memory() {
   constexpr std::size_t max_passivations = 20'000;  // the group routes nothing meanwhile
   is_reclaim_posted_ = false;
@@ -376,7 +327,7 @@ void keyed_group::reclaim_memory() {
     if (has_recent_state(*cell_, *e.actor, e.asked_at)) break;
     if (has_ended(e)) {
       forget(e);
-    } else if (is_idle(e) && !has_background_work(e)) {
+    } else if (may_passivate(e) && (cell_->type().durable || e.actor->uses() <= e.uses)) {
       leave(e);
       ++count;
     }
@@ -399,7 +350,10 @@ void keyed_group::on_alarm() {
     // An actor that is busy or already being passivated is checked again later.
     e.asked_at = cell_->now();
     by_age_.splice(by_age_.end(), by_age_, e.place);
-    if (is_idle(e) && !has_dependents(e)) leave(e);
+    // A socket can end without a message to its actor, which then has to look again.
+    if (e.actor->is_in_use()) incarnation_ref{*e.actor}.post([] {});
+    const std::uint64_t known = std::exchange(e.uses, e.actor->uses());
+    if (e.uses <= known && may_passivate(e)) leave(e);
   }
   set_alarm();
 }
@@ -417,11 +371,30 @@ bool keyed_group::is_busy(const std::string& key, bool only_events) const {
          !has_ended(found->second) && !is_itself_idle(found->second);
 }
 
-/// An actor that is waiting for its restart is removed at once, without a report.
 void keyed_group::leave(entry& e) {
   e.leaving = true;
-  put_away(e.index);
-  if (!supervises(e)) forget(e);
+  const bool leaves_something = e.actor->hand_back();
+  if (supervises(e)) put_away(e.index);
+  if (leaves_something) leaving_.emplace(e.actor.get(), &e);
+  else on_left(e, nullptr);
+}
+
+/// `left`: null if the address had ended before the group stopped the actor.
+void keyed_group::on_left(entry& e, leftover* left) {
+  const std::string key = *e.key;
+  const bool moves = router_ && router_->on_left(e, left);
+  const bool stays =
+      !moves && cell_->state() == cell_state::running &&
+      (limits_.always > 0 ? serves(key) : (left && left->messages) || find_buffer(key));
+  if (!stays) {
+    forget(e);
+    if (!moves) drop_items(take_buffer(key), *cell_, dead_letter_reason::stopped);
+    return;
+  }
+  if (!left) e.arrived.clear();
+  else if (left->messages) buffer_of(key).add_older(std::exchange(left->messages, nullptr));
+  remake(e);
+  flush(key);
 }
 
 bool keyed_group::serves(const std::string& key) {
@@ -475,15 +448,21 @@ group_state keyed_group::on(const get_group_state&) {
   return s;
 }
 
+host_report keyed_group::on(const placement_check& check) {
+  return router_ ? router_->placed().on_check(check) : host_report{};
+}
+
 /// Calls the supervisor last, because that may destroy this object.
 void keyed_group::child_report(control_node& report) {
   if (report.type == &group_news::type_record) {
     auto& news = static_cast<group_news&>(report);
     routed_request x = std::exchange(news.returned, {});
     if (x.what) router_->came_back(std::move(x), news.from_place);
-    else router_->serve();
+    else router_->on_replies();
     return;
   }
+  if (report.type == &leftover::type_record)
+    return on_left(*leaving_.extract(report.from.get()).mapped(), static_cast<leftover*>(&report));
   entry* const e = report.index < by_index_.size() ? by_index_[report.index] : nullptr;
   if (report.type == &lease_news::type_record) {
     if (router_ && e && e->actor == report.from && e->actor->incarnation() == report.incarnation)
@@ -493,19 +472,14 @@ void keyed_group::child_report(control_node& report) {
   if (router_ && limits_.alone && e && e->actor == report.from)
     router_->follow_singleton_start(report, e->leaving);
   if (report.type == &subtree_news::type_record) return;
-  if (e && report.report != report_kind::started && e->actor == report.from) {
-    // A singleton that has crashed keeps its place, and its messages wait in its mailbox.
-    if (router_ && limits_.alone &&
-        (e->leaving || report.reason.what() == exit_reason::kind::renewed))
-      router_->on_singleton_ended(e->leaving);
-    if (router_ && limits_.always > 0 && !limits_.alone && e->leaving)
-      router_->on_partition_closed(*e->key);
-    const bool is_back = limits_.always > 0 && serves(*e->key);  // the key has moved back
-    if (e->leaving && e->buffered.empty() && !is_back) {
-      forget(*e);
-      if (router_) router_->review_soon();
-    } else if (e->leaving || limits_.always > 0) {
-      send_reopen(*e->key);  // another node may serve an always-on actor by now
+  if (e && e->actor == report.from && !e->leaving) {
+    if (report.report == report_kind::started) {
+      if (find_buffer(*e->key)) flush(*e->key);  // a transfer's timers wait for this
+    } else if (limits_.always > 0) {
+      // A singleton that has crashed keeps its place, and its messages wait in its mailbox.
+      if (router_ && limits_.alone && report.reason.what() == exit_reason::kind::renewed)
+        router_->on_lease_lost();
+      send_reopen(*e->key);  // another node may serve it by now
     }
   }
   supervisor::child_report(report);
@@ -522,13 +496,7 @@ void keyed_group::on(const reopen& r) {
     if (e.leaving || e.actor->push(notice) != lane::outcome::put) destroy(notice);
     return;
   }
-  if (!e.leaving) {
-    if (!serves(r.key) && !(router_ && router_->lets_depart(r.key))) leave(e);
-    return;
-  }
-  if (supervises(e)) return;  // another `reopen` will follow
-  remake(e);
-  for (node* x : take_buffered(e)) give(e, x);
+  if (!e.leaving && !serves(r.key) && !(router_ && router_->lets_depart(r.key))) leave(e);
 }
 
 }  // namespace coppice::detail

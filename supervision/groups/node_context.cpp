@@ -36,19 +36,6 @@ std::vector<const event_type*> node_context::named_events() {
   return named_events_;
 }
 
-void node_context::note_shutdown(tick ms) noexcept {
-  tick longest = longest_shutdown_ms_.load(std::memory_order_relaxed);
-  while (longest < ms && !longest_shutdown_ms_.compare_exchange_weak(longest, ms)) {
-  }
-}
-
-/// The tree is killed when a tenth of its time is left. Until then, the slowest child must have had
-/// its `shutdown` time.
-void node_context::limit_finishing(tick now, tick ms) noexcept {
-  constexpr tick shortest_ms = 1'000;
-  finishing_until = now + std::max(shortest_ms, ms - ms / 10 - longest_shutdown_ms_);
-}
-
 node_context& create_context(core& home) {
   auto made = std::make_unique<node_context>();
   core::extension* first = nullptr;

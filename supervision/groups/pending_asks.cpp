@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/groups/pending_asks_private.hpp>
 
+#include <coppice/actors/detail/assert.hpp>
+
 #include <algorithm>
 #include <utility>
 
@@ -11,10 +13,9 @@ bool pending_asks_by_key::has(const std::string& key) const {
   return !keys_.empty() && keys_.contains(key);
 }
 
-bool pending_asks_by_key::is_waiting(const std::string& key) const {
+std::vector<std::string> pending_asks_by_key::take_answered() {
   const std::lock_guard lock{mutex_};
-  const auto found = keys_.find(key);
-  return found != keys_.end() && found->second.waiting > 0;
+  return std::exchange(answered_, {});
 }
 
 pending_ask::pending_ask(std::shared_ptr<pending_asks_by_key> by_key, std::string key,
@@ -34,23 +35,45 @@ pending_ask::~pending_ask() {
   const auto found = std::lower_bound(open.begin(), open.end(), mark_.number);
   if (found != open.end() && *found == mark_.number) open.erase(found);
   at_->second.in_flight -= in_flight_;
+  if (in_flight_) at_->second.end_backoff();
+  if (in_flight_ && std::exchange(at_->second.is_awaited, false))
+    pending_->answered_.push_back(at_->first);
   if (--at_->second.users == 0) pending_->keys_.erase(pending_->keys_.find(at_->first));
 }
 
 bool pending_ask::may_go_to(std::size_t place) const {
   std::lock_guard lock{pending_->mutex_};
-  const pending_asks_by_key::key_state& state = at_->second;
-  return state.in_flight == 0 || (state.at == place && !state.broken);
+  pending_asks_by_key::key_state& state = at_->second;
+  const bool may_go = state.in_flight == 0 || (state.at == place && !state.broken);
+  state.is_awaited = state.is_awaited || !may_go;
+  return may_go;
 }
 
-bool pending_ask::may_be_offered_to(std::size_t place) const {
+void pending_ask::back_off(tick now) {
   const std::lock_guard lock{pending_->mutex_};
-  return at_->second.in_flight == 0 || at_->second.at == place;
+  pending_asks_by_key::key_state& state = at_->second;
+  if (!std::exchange(state.is_probing, false) && now < state.retry_at) return;
+  state.retry_at = now + longest_pause_after(routing_backoff, ++state.refusals).count();
 }
 
-void pending_ask::goes_to(std::size_t place, std::uint64_t number) {
+tick pending_ask::backoff_until() const {
+  const std::lock_guard lock{pending_->mutex_};
+  at_->second.is_awaited = at_->second.is_awaited || at_->second.is_probing;
+  return at_->second.retry_at;
+}
+
+void pending_ask::end_backoff() {
+  const std::lock_guard lock{pending_->mutex_};
+  at_->second.end_backoff();
+}
+
+void pending_ask::goes_to(std::size_t place, std::uint64_t number, tick now) {
   std::lock_guard lock{pending_->mutex_};
   pending_asks_by_key::key_state& state = at_->second;
+  // A request that is not refused in time counts as accepted, because its reply may depend on the
+  // following ones.
+  if (state.refusals > 0 && !std::exchange(state.is_probing, true))
+    state.retry_at = now + routing_backoff.max_delay.count();
   if (!has_number()) {
     mark_.number = number;
     state.open.push_back(number);
@@ -58,6 +81,8 @@ void pending_ask::goes_to(std::size_t place, std::uint64_t number) {
   mark_.oldest = state.open.front();
   const auto self = std::lower_bound(state.open.begin(), state.open.end(), mark_.number);
   mark_.after = self == state.open.begin() ? 0 : self[-1];
+  require(state.in_flight == 0 || state.at == place || !pending_->keeps_order,
+          "a key's requests are at two nodes");
   state.broken = false;
   state.at = place;
   ++state.in_flight;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/envelope.hpp>
+#include <coppice/actors/retry.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -17,6 +18,11 @@
 /// which that node detects duplicates.
 namespace coppice::detail {
 
+/// The delays between the attempts for one key. The maximum is also how long an unreachable node is
+/// avoided.
+inline constexpr retry_options routing_backoff{std::chrono::milliseconds{1},
+                                               std::chrono::milliseconds{100}, 1};
+
 class pending_asks_by_key {
  public:
   /// The pending requests for one key.
@@ -26,19 +32,31 @@ class pending_asks_by_key {
     std::uint32_t in_flight = 0;
     std::vector<std::uint64_t> open;  ///< the ids that await a reply, ascending
     bool broken = false;  ///< one has returned: the others must return or be answered first
-    std::uint32_t waiting = 0;  ///< messages not sent yet; only the group uses this
+    bool is_awaited = false;  ///< a message waits for the next reply
+    std::uint32_t refusals = 0;  ///< since the last reply
+    tick retry_at = 0;
+    bool is_probing = false;  ///< one request was sent again, and the others wait until `retry_at`
+
+    void end_backoff() noexcept {
+      refusals = 0;
+      retry_at = 0;
+      is_probing = false;
+    }
   };
   using entry = std::unordered_map<std::string, key_state>::value_type;
 
+  bool keeps_order = true;  ///< see `fault_switches::one_place_at_a_time`
+
   /// Whether any request is pending for the key.
   bool has(const std::string& key) const;
-  /// Whether a message for the key has not been sent yet. Only for the group.
-  bool is_waiting(const std::string& key) const;
+  /// The keys whose waiting messages have had a reply to wait for since the last call.
+  std::vector<std::string> take_answered();
 
  private:
   friend class pending_ask;
   mutable std::mutex mutex_;
   std::unordered_map<std::string, key_state> keys_;
+  std::vector<std::string> answered_;
 };
 
 /// One request, from its acceptance until its reply. Used by one thread at a time.
@@ -54,14 +72,16 @@ class pending_ask {
   const std::string& key() const noexcept { return at_->first; }
   std::uint64_t order() const noexcept { return order_; }
   const call_mark& mark() const noexcept { return mark_; }
-  std::uint32_t& waiting() const noexcept { return at_->second.waiting; }
 
   /// False if other requests for the key must be answered or returned first.
   bool may_go_to(std::size_t place) const;
-  /// Like `may_go_to`, but does not wait for other requests at `place`, which may depend on this
-  /// one. The actor's group refuses a request that overtakes another.
-  bool may_be_offered_to(std::size_t place) const;
-  void set_offer(bool is_offer) noexcept { mark_.is_offer = is_offer; }
+  /// A host has refused the request. The key's requests then wait for a backoff, and the first goes
+  /// ahead alone.
+  void back_off(tick now);
+  /// Before this time, the request must not be sent.
+  tick backoff_until() const;
+  /// The key may have another host now.
+  void end_backoff();
   bool has_number() const noexcept { return mark_.number != 0; }
   /// Includes the key in the mark, for the receiver.
   void tells_key() noexcept { mark_.key = key(); }
@@ -74,7 +94,7 @@ class pending_ask {
   /// Whether the node of the last attempt was lost or unreachable.
   bool found_unreachable() const noexcept { return lost_ || refused_ == errc::unreachable; }
   /// Records that the request is sent to `place`. `number`: its id, used on the first attempt only.
-  void goes_to(std::size_t place, std::uint64_t number);
+  void goes_to(std::size_t place, std::uint64_t number, tick now);
   /// Records that the request has returned unanswered.
   void comes_back(request_stage stage, errc code);
   /// The group has taken the returned request. Until then it counts as in flight, or the group

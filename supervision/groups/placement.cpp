@@ -3,61 +3,26 @@
 
 #include <algorithm>
 #include <array>
+#include <tuple>
 #include <utility>
 
 namespace coppice::detail {
 
 namespace {
 
-/// A suspect member will soon answer or become unreachable, so patience lasts longer meanwhile.
-constexpr tick patience_factor_for_suspects = 4;
-/// Members that are known to be divided only wait for the messages and announcements in flight.
-constexpr tick divided_patience_ms = 200;
-/// The same wait, if the members keep changing.
-constexpr tick longest_divided_wait_ms = 1'000;
-/// How long the members may disagree, over any number of views, before they are divided.
-constexpr tick longest_disagreement_ms = 2 * placement::patience_ms;
-/// An agreement that is shorter than this may not be enough for a hand-over.
-constexpr tick lasting_agreement_ms = 200;
-/// How long a successor may need for the messages that have waited for it.
-constexpr tick backlog_ms = 30'000;
-
 /// One host between two drains, or during one.
 std::uint64_t identity_of(const placement_member& m) {
   return route_hash(m.name + '#' + std::to_string(m.epoch));
 }
 
-/// Covers only what a member announces itself, so nodes that reach the same members agree.
-std::uint64_t digest_of(const std::vector<placement_member>& members) {
-  std::set<std::uint32_t> ranks;
-  for (const placement_member& m : members)
-    if (m.has_role) ranks.insert(m.declared_rank);
-  std::uint64_t sum = 1;
-  for (const placement_member& m : members) {
-    std::string text = std::to_string(identity_of(m));
-    // Among equal ranks, nothing moves when a host is established.
-    if (ranks.size() > 1 && m.state.is_established) text += '+';
-    for (const bool flag :
-         {m.has_role, m.is_withdrawn, m.is_drained, m.state.claim == singleton_claim::releasing})
-      text.insert(text.begin(), flag ? '1' : '0');
-    sum += route_hash(text);
-  }
-  return sum;
-}
-
-std::uint32_t short_hash(std::string_view key) {
-  const std::uint64_t hash = route_hash(key);
-  return static_cast<std::uint32_t>(hash ^ (hash >> 32U));
-}
-
-bool lists(const placement_state& state, std::string_view key) {
-  return std::ranges::binary_search(state.kept, short_hash(key));
-}
-
 }  // namespace
 
 placement::placement(placement_kind kind, std::string id, placement_member self, tick now)
-    : kind_(kind), id_(std::move(id)), view_{.members = {std::move(self)}}, seen_at_(now) {
+    : kind_(kind),
+      id_(std::move(id)),
+      view_{.members = {std::move(self)}},
+      seen_at_(now),
+      own_keys_(kind != placement_kind::replicas && kind != placement_kind::durable_keys) {
   decide(now);
 }
 
@@ -67,21 +32,18 @@ void placement::on_view(placement_view view, tick now) {
   pass_time(now);
   view.members.front().state = std::move(self().state);
   std::swap(view_, view);
+  if (state().life == 0) self().state.life = self().epoch;
   if (kind_ == placement_kind::durable_keys) compare_with(view);
   decide(now);
 }
 
 void placement::compare_with(const placement_view& before) {
-  has_lost_host_ = false;
   closed_elsewhere_.clear();
   // Both lists are sorted by node.
   auto current = view_.members.begin();
   for (const placement_member& old : std::span{before.members}.subspan(1)) {
     while (current != view_.members.end() && current->node < old.node) ++current;
     const bool is_gone = current == view_.members.end() || current->node != old.node;
-    if (old.is_host() && !is_degraded(old) &&
-        (is_gone || current->is_suspect || is_bypassed(*current)))
-      has_lost_host_ = true;
     if (is_gone) continue;
     const std::vector<std::uint8_t>& closed = current->state.closed;
     for (std::uint32_t i = 0; i < closed.size(); ++i)
@@ -101,19 +63,14 @@ void placement::on_time(tick now) {
   decide(now);
 }
 
-void placement::on_flushed(tick now) {
-  if (!knows_hosts_) return;
-  self().state.view = digest_;
-  on_time(now);
+void placement::on_check(std::uint32_t from, const placement_check& check, tick now) {
+  pass_time(now);
+  own_keys_.on_check(from, check);
+  decide(now);
 }
 
-void placement::on_kept_keys(std::span<const std::string_view> keys, tick now) {
-  placement_state& own = self().state;
-  own.kept.clear();
-  own.keeps_many = keys.size() > max_kept_keys;
-  if (!own.keeps_many)
-    for (const std::string_view key : keys) own.kept.push_back(short_hash(key));
-  std::ranges::sort(own.kept);
+void placement::on_report(std::uint32_t from, const host_report* report, tick now) {
+  reports_.on_report(from, report);
   on_time(now);
 }
 
@@ -121,29 +78,18 @@ void placement::pass_time(tick now) {
   const tick passed = std::min(now - std::exchange(seen_at_, now), 2 * poll_ms);
   age_ += passed;
   if (!knows_hosts_) return;
-  const bool has_suspect = std::ranges::any_of(view_.members, &placement_member::is_suspect);
-  const tick counted = has_suspect ? passed / patience_factor_for_suspects : passed;
-  stalled_for_ += counted;
-  if (is_agreed()) {
-    disagreed_for_ -= passed * longest_disagreement_ms / lasting_agreement_ms;
-  } else {
-    // While a member is suspect, this reaches its limit together with `stalled_for_`.
-    disagreed_for_ += has_suspect ? counted * longest_disagreement_ms / patience_ms : passed;
-  }
-  disagreed_for_ = std::clamp<tick>(disagreed_for_, 0, longest_disagreement_ms);
-  unsealed_for_ = state().is_sealed ? 0 : unsealed_for_ + passed;
+  own_keys_.on_time_passed(passed);
   vacant_for_ += state().lacks_holder ? passed : 0;
   unserved_for_ += is_any_unserved_ ? passed : 0;
 }
 
 bool placement::needs_time() const noexcept {
-  const bool is_waiting = sealed_ < view_.members.size() && !acts_alone_;
   const bool is_unserved = (is_any_unserved_ && unserved_for_ < 2 * patience_ms) ||
                            (kind_ == placement_kind::plain_singleton && state().lacks_holder &&
                             vacant_for_ < longest_vacancy_ms);
   const bool is_settling = self().is_host() && !state().is_established && age_ < settling_ms;
-  return !knows_hosts_ || is_waiting || is_unserved || (is_agreed() && state().is_divided) ||
-         is_settling || probation_.needs_time();
+  return !knows_hosts_ || own_keys_.needs_time() || is_unserved || is_settling ||
+         probation_.needs_time();
 }
 
 // ---- decisions ----------------------------------------------------------------------------------
@@ -154,13 +100,16 @@ void placement::decide(tick now) {
       kind_ == placement_kind::replicas || kind_ == placement_kind::durable_keys;
   knows_hosts_ = knows_hosts_ || view_.has_met_peers ||
                  (is_choice_safe ? age_ >= short_meeting_ms : age_ > meeting_ms + poll_ms);
+  const auto routes = [this] { return std::tuple{digest_, is_settled_, candidates_}; };
+  const auto before = routes();
   rank_hosts();
   if (self().has_role) follow_probation(now);
   list_candidates();
   if (is_singleton()) release_if_due();
-  follow_agreement();
+  follow_reports();
   if (is_singleton()) claim_if_due(now);
-  if (kind_ == placement_kind::plain_keys) follow_hand_over();
+  else if (kind_ != placement_kind::replicas) follow_hand_over();
+  if (before != routes()) ++routes_version_;
 }
 
 /// Actors without a store would lose their state, and a plain singleton has its lease.
@@ -203,8 +152,7 @@ bool placement::may_establish() const {
   // Of the nodes that start together, the best one goes first, and so needs no probation.
   return std::ranges::none_of(view_.members, [this](const placement_member& m) {
     const bool is_starting = m.is_withdrawn && age_ < settling_ms;
-    return m.declared_rank < self().declared_rank && !m.has_given_up() &&
-           (m.is_host() || is_starting);
+    return m.rank < self().rank && !m.has_given_up() && (m.is_host() || is_starting);
   });
 }
 
@@ -228,11 +176,14 @@ void placement::list_candidates() {
   const bool is_own_candidate =
       self().has_role && !view_.is_held_back &&
       (!has_successor_ || (self().is_host() && !ranking_.is_outranked(self())));
+  // Plain keys need one owner even then, because no store decides between two instances.
+  const bool is_all_drained = kind_ == placement_kind::plain_keys && is_last_resort();
   candidates_.clear();
   candidate_nodes_.clear();
   is_degraded_.clear();
   for (const placement_member& m : view_.members) {
-    if (m.node == here ? !is_own_candidate : !m.is_host()) continue;
+    if (m.node == here ? !is_own_candidate : !m.is_host() && !(is_all_drained && m.has_role))
+      continue;
     const bool is_outranked = ranking_.is_outranked(m);
     if (is_outranked && m.state.claim == singleton_claim::none) continue;
     is_degraded_.push_back(is_degraded(m) || is_outranked);
@@ -241,59 +192,55 @@ void placement::list_candidates() {
   }
 }
 
-void placement::follow_agreement() {
-  placement_state& own = self().state;
-  if (const std::uint64_t digest = digest_of(view_.members); digest != digest_) {
-    digest_ = digest;
-    own.is_sealed = false;
-    agreeing_ = sealed_ = 0;
-    stalled_for_ = 0;
-    acts_alone_ = false;
-    moved_at_ = seen_at_;
+/// Durable keys avoid a host that is not ready, so that is a change of the view as well.
+std::uint64_t placement::identity_in_view(const placement_member& m) const {
+  const bool is_unready = kind_ == placement_kind::durable_keys && !m.is_ready;
+  return identity_of(m) + (m.is_withdrawn ? 1 : 0) + (is_unready ? 2 : 0);
+}
+
+/// The store decides between two instances, so a durable group waits for no silent node.
+bool placement::is_skipped(const placement_member& m) const noexcept {
+  return (kind_ == placement_kind::durable_keys || kind_ == placement_kind::durable_singleton) &&
+         m.node != here && (m.is_suspect || is_bypassed(m));
+}
+
+/// The view covers only what the hosts announce themselves, so nodes that reach the same hosts
+/// agree.
+void placement::follow_reports() {
+  std::set<std::uint32_t> ranks;
+  for (const placement_member& m : view_.members)
+    if (m.has_role) ranks.insert(m.rank);
+  digest_ = knows_hosts_ ? 1 : 0;
+  for (const placement_member& m : view_.members) {
+    // Among equal ranks, nothing moves when a host is established.
+    const bool is_established = ranks.size() > 1 && m.state.is_established;
+    if (m.has_role && knows_hosts_)
+      digest_ += route_hash(std::to_string(identity_in_view(m)) + (is_established ? "+" : ""));
   }
-  const auto count = [this](bool needs_seal) {
-    return static_cast<std::size_t>(
-        std::ranges::count_if(view_.members, [&](const placement_member& m) {
-          return m.state.view == digest_ && (m.state.is_sealed || !needs_seal);
-        }));
-  };
-  const std::size_t progress = agreeing_ + sealed_;
-  agreeing_ = count(false);
-  // Changes of the members begin a new view, but must not extend the wait for ever.
-  if (is_agreed() && disagreed_for_ == 0) own.is_divided = false;
-  else if (!is_agreed() &&
-           (stalled_for_ >= patience_ms || disagreed_for_ == longest_disagreement_ms))
-    own.is_divided = true;
-  const bool is_divided = std::ranges::any_of(
-      view_.members, [](const placement_member& m) { return m.state.is_divided; });
-  acts_alone_ = stalled_for_ >= (is_divided ? divided_patience_ms : patience_ms) ||
-                (is_divided && (acts_alone_ || unsealed_for_ >= longest_divided_wait_ms));
-  if (knows_hosts_ && (is_agreed() || acts_alone_)) {
-    own.view = digest_;
-    // Any key may be kept, until `on_kept_keys` tells which.
-    if (!std::exchange(own.is_sealed, true)) own.keeps_many = kind_ == placement_kind::plain_keys;
-  }
-  sealed_ = count(true);
-  if (agreeing_ + sealed_ > progress && !acts_alone_) stalled_for_ = 0;
+  if (self().has_role)
+    own_keys_.observe(view_.members, digest_, [this](const auto& m) { return is_skipped(m); });
+  reports_.observe(view_.members, digest_);
+  is_settled_ = knows_hosts_ && std::ranges::all_of(view_.members, [this](const auto& m) {
+                  if (!m.has_role || is_skipped(m)) return true;
+                  if (m.node == here) return own_keys_.is_sealed();
+                  // A singleton's claim comes with an announcement, which must match the report.
+                  const host_reports::host& said = *reports_.find(m.node);
+                  return said.is_complete && (!is_singleton() || said.announced == said.version);
+                });
 }
 
 /// Keys move only to a host that has joined, or away from one that is drained. All of them move if
 /// the best rank changes.
 void placement::follow_hand_over() {
-  const bool is_done =
-      knows_hosts_ && std::ranges::all_of(view_.members, [this](const placement_member& m) {
-        return !m.has_role || (is_sealed(m) && !m.state.keeps_any());
-      });
-  if (!unsettled_.empty() || moves_all_keys_) moved_at_ = seen_at_;
-  if (is_done) recent_owners_.clear();
+  if (is_settled_) recent_owners_.clear();
   std::set<std::uint64_t> settled;
   unsettled_.clear();
   moves_all_keys_ = false;
   for (const placement_member& m : view_.members) {
     if (!m.has_role) continue;
-    const std::uint64_t identity = identity_of(m);
+    const std::uint64_t identity = identity_in_view(m);
     const bool is_best = ranking_.is_level_with_best(m);
-    if (is_done || settled_.contains(identity)) settled.insert(identity);
+    if (is_settled_ || settled_.contains(identity)) settled.insert(identity);
     else if (is_best) unsettled_.push_back({route_hash(m.name)});
     if (is_best && m.is_host()) recent_owners_.insert(m.node);
     moves_all_keys_ = moves_all_keys_ || (!is_best && recent_owners_.contains(m.node));
@@ -325,45 +272,29 @@ std::optional<std::uint32_t> placement::owner_of(std::string_view key, tick now)
 }
 
 bool placement::is_moving(std::string_view key, std::uint32_t owner) const {
-  if (!moves_all_keys_) {
-    if (unsettled_.empty()) return false;
-    const auto index = std::ranges::find(candidate_nodes_, owner) - candidate_nodes_.begin();
-    // The key is affected if an unsettled member is its owner, or would be but for its drain.
-    const std::array rivals{unsettled_[node_for(key, unsettled_)],
-                            candidates_[static_cast<std::size_t>(index)]};
-    if (node_for(key, rivals) != 0) return false;
-  }
-  return std::ranges::any_of(view_.members, [&](const placement_member& m) {
-    if (!m.has_role) return false;
-    return (!is_sealed(m) && !acts_alone_) ||
-           (m.node != owner && (m.state.keeps_many || lists(m.state, key)));
-  });
+  if (is_settled_) return false;
+  if (moves_all_keys_ || is_last_resort()) return true;
+  if (unsettled_.empty()) return false;
+  const auto index = std::ranges::find(candidate_nodes_, owner) - candidate_nodes_.begin();
+  // The key is affected if an unsettled member is its owner, or would be but for its drain.
+  const std::array rivals{unsettled_[node_for(key, unsettled_)],
+                          candidates_[static_cast<std::size_t>(index)]};
+  return node_for(key, rivals) == 0;
 }
 
-std::optional<std::uint32_t> placement::keeper_of(std::string_view key) const {
-  for (const placement_member& m : view_.members)
-    if (m.node != here && lists(m.state, key)) return m.node;
-  // A host that cannot list its keys has those that it has owned before.
-  const placement_member* best = nullptr;
-  for (const placement_member& m : view_.members)
-    if (m.state.keeps_many && is_sealed(m) && (!best || hashes_higher(key, m, *best))) best = &m;
-  if (!best || best->node == here) return std::nullopt;
-  return best->node;
-}
-
-/// Each of these hosts lists all its keys, which stay where they are.
-placement::destination placement::route_among_drained(std::string_view key) const {
-  const placement_member* best = &self();
-  bool is_alone = true, is_known = true;
-  for (const placement_member& m : view_.members) {
-    if (!m.has_role) continue;
-    is_alone = is_alone && m.node == here;
-    is_known = is_known && (is_sealed(m) || acts_alone_);
-    if (hashes_higher(key, m, *best)) best = &m;
+/// Empty if no other host lists the key.
+std::optional<placement::destination> placement::route_by_lists(const std::string& key) const {
+  std::optional<destination> found;
+  for (const std::uint32_t node : reports_.keepers()) {
+    const auto& keys = reports_.find(node)->keys;
+    const auto listed = keys.find(key);
+    if (listed == keys.end() ||
+        is_skipped(*std::ranges::find(view_.members, node, &placement_member::node)))
+      continue;
+    if (listed->second == key_listing::held) return destination{destination::kind::moving, node};
+    found = {destination::kind::send, node};
   }
-  if (is_alone || (is_sealed(self()) && lists(state(), key))) return {destination::kind::send};
-  if (!is_known) return {destination::kind::vacant};
-  return {destination::kind::send, keeper_of(key).value_or(state().keeps_many ? here : best->node)};
+  return found;
 }
 
 bool placement::hashes_higher(std::string_view key, const placement_member& a,
@@ -378,22 +309,46 @@ placement::destination placement::without_owner() const {
   return {is_expected ? destination::kind::vacant : destination::kind::no_host};
 }
 
-placement::destination placement::route(std::string_view key, tick now) {
+placement::destination placement::route(const std::string& key, tick now) {
+  const key_listing own = own_keys_.find(key);
+  if (own == key_listing::held) return {destination::kind::moving};
+  if (own == key_listing::gone) return route_onward(key, now);
+  // The previous host may not have finished its transfer to this one.
+  const std::optional<destination> listed = route_by_lists(key);
+  return listed && listed->what == destination::kind::moving ? *listed
+                                                             : destination{destination::kind::send};
+}
+
+placement::destination placement::route_onward(const std::string& key, tick now) {
   using enum destination::kind;
   if (!knows_hosts_) return {meeting};
+  if (const auto listed = route_by_lists(key))
+    return is_avoided(listed->node, now) ? destination{vacant} : *listed;
+  return route_to_owner(key, now);
+}
+
+placement::destination placement::route_transfer(const std::string& key, tick now) {
+  const destination to = route_onward(key, now);
+  const bool is_mutual =
+      to.what == destination::kind::moving && own_keys_.find(key) == key_listing::held;
+  return is_mutual ? route_to_owner(key, now) : to;
+}
+
+placement::destination placement::route_to_owner(const std::string& key, tick now) {
+  using enum destination::kind;
   if (is_singleton()) return route_to_singleton(now);
-  if (kind_ == placement_kind::plain_keys && is_last_resort()) return route_among_drained(key);
   const std::optional<std::uint32_t> owner = owner_of(key, now);
   if (!owner) return without_owner();
   if (is_avoided(*owner, now)) return {vacant};
   return {is_moving(key, *owner) ? moving : send, *owner};
 }
 
-bool placement::serves(std::string_view key, tick now) {
+bool placement::serves(const std::string& key, tick now) {
   if (is_singleton())
     return state().claim == singleton_claim::waiting || state().claim == singleton_claim::running ||
            is_substitute(now);
-  return knows_hosts_ && self().is_host() && owner_of(key, now) == here;
+  const destination to = route_onward(key, now);
+  return self().is_host() && to.what == destination::kind::send && to.node == here;
 }
 
 bool placement::is_foreign(std::string_view key, tick now) {
@@ -401,16 +356,17 @@ bool placement::is_foreign(std::string_view key, tick now) {
   if (is_singleton())
     return state().claim == singleton_claim::releasing ||
            (state().claim == singleton_claim::none && has_successor_ && !is_substitute(now));
-  return has_successor_ && owner_of(key, now) != here;
+  return owner_of(key, now).value_or(here) != here;
 }
 
-bool placement::expects_backlog(tick now) const noexcept {
-  return hands_over() && (!unsettled_.empty() || moves_all_keys_ || now - moved_at_ < backlog_ms);
+const placement_state& placement::announcement() {
+  self().state.version = self().has_role ? own_keys_.version() : 0;
+  return state();
 }
 
-bool placement::may_release() const noexcept {
-  if (!hands_over() || state().is_sealed) return true;
-  return is_singleton() && (is_yielding_ || state().claim == singleton_claim::none);
+const placement_member* placement::find_member(std::string_view name) const {
+  const auto found = std::ranges::find(view_.members, name, &placement_member::name);
+  return found == view_.members.end() ? nullptr : &*found;
 }
 
 }  // namespace coppice::detail

@@ -3,6 +3,8 @@
 
 #include <coppice/actors/detail/wheel.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
+#include <coppice/supervision/groups/host_reports_private.hpp>
+#include <coppice/supervision/groups/key_list_private.hpp>
 #include <coppice/supervision/groups/placement_state_private.hpp>
 #include <coppice/supervision/groups/probation_private.hpp>
 #include <coppice/supervision/groups/ranking_private.hpp>
@@ -31,24 +33,23 @@ enum class placement_kind : std::uint8_t {
 /// Pure. Its output is `state`, which the node announces to its peers. docs/internals/placement.md
 /// has the rules.
 ///
-/// A hand-over has three steps. Each member stops sending the moving keys' messages, and announces
-/// its new view. Once all views agree, a host *seals* its view, and lets those actors finish. The
-/// senders release a key's messages when no other host lists the key any more.
+/// When the hosts change, each member holds the messages of the keys that this affects. It releases
+/// them once every host has reported a complete `key_list`: to the host that lists a key, and
+/// otherwise to its owner.
 class placement {
  public:
   static constexpr std::uint32_t here = 0;
   /// How long a new group waits for silent peers. Replicas and durable keys lose nothing by a wrong
   /// choice, so they wait less.
   static constexpr tick meeting_ms = 3'000, short_meeting_ms = 1'000;
-  /// How long members may disagree before each acts alone. It exceeds a pause that is no failure.
-  static constexpr tick patience_ms = 4'000;
+  static constexpr tick patience_ms = key_list::patience_ms;
   /// While `needs_time`, `on_time` is due at this interval.
   static constexpr tick poll_ms = 100;
   /// How long a condition must last to be more than the delay of an announcement.
   static constexpr tick settling_ms = 1'000;
   /// After a plain singleton has had no holder for this long, every host waits for its lease.
   static constexpr tick longest_vacancy_ms = 7'000;
-  static constexpr std::size_t max_kept_keys = 50'000;
+  static_assert(patience_ms > meeting_ms, "a host must wait for a member that is still meeting");
 
   struct destination {
     enum class kind : std::uint8_t {
@@ -68,12 +69,15 @@ class placement {
   // ---- events -----------------------------------------------------------------------------------
   void on_view(placement_view view, tick now);
   void on_time(tick now);
-  /// All that this node has routed before the latest change of `view` has arrived.
-  void on_flushed(tick now);
+  void on_check(std::uint32_t from, const placement_check& check, tick now);
+  /// `report`: null if the check has failed.
+  void on_report(std::uint32_t from, const host_report* report, tick now);
   /// The node has just refused a connection, or was lost with a request.
   void avoid(std::uint32_t node, tick until) { avoided_[node] = until; }
-  /// The keys that have an actor here, although another node owns them.
-  void on_kept_keys(std::span<const std::string_view> keys, tick now);
+  /// The singleton has started here with its subtrees, and has kept running.
+  void on_started(tick now);
+  /// It keeps failing to start. False: no other host can try.
+  bool give_way(tick now);
   /// This node has got the singleton's lease with that term, or has lost it if the term is 0.
   void on_lease(std::uint64_t term, tick now);
   /// The singleton has begun to stop, or a node that reaches more nodes has asked for its lease.
@@ -85,34 +89,36 @@ class placement {
 
   // ---- answers ----------------------------------------------------------------------------------
   /// Where a message of this node's own senders goes.
-  destination route(std::string_view key, tick now);
+  destination route(const std::string& key, tick now);
+  /// The same for the transfer of a key that this node lists.
+  destination route_onward(const std::string& key, tick now);
+  /// For this node's transfer. Two hosts that both hold the key must not wait for each other.
+  destination route_transfer(const std::string& key, tick now);
   /// The node that gets the key once it has moved.
   std::optional<std::uint32_t> owner_of(std::string_view key, tick now);
-  /// The other node that is known to have the old actor of a moving key.
-  std::optional<std::uint32_t> keeper_of(std::string_view key) const;
   /// Whether an always-on actor should run on this node.
-  bool serves(std::string_view key, tick now);
-  /// Whether the key's actor on this node has to end, once `may_release` holds.
+  bool serves(const std::string& key, tick now);
+  /// Whether the key's actor on this node belongs elsewhere.
   bool is_foreign(std::string_view key, tick now);
-  bool may_release() const noexcept;
+  /// Whether another node runs the singleton, and keeps it.
+  bool is_outdone() const;
   /// Whether this group routes around that node, and has another that can serve its requests.
   bool bypasses(std::uint32_t node) const;
-  /// Whether the last view has taken a host's keys away without a drain.
-  bool has_lost_host() const noexcept { return has_lost_host_; }
+  /// Changes whenever a key may get another route, other than by a host's list.
+  std::uint64_t routes_version() const noexcept { return routes_version_; }
   /// The partitions that another node has closed since the previous view. Their owner has to read
   /// them again.
   const std::vector<std::uint32_t>& closed_elsewhere() const noexcept { return closed_elsewhere_; }
-  /// Senders may have held many messages for one key, and release them together.
-  bool expects_backlog(tick now) const noexcept;
 
   bool knows_hosts() const noexcept { return knows_hosts_; }
-  /// False: keys move at once, and a node serves whatever it is sent.
-  bool hands_over() const noexcept { return kind_ != placement_kind::durable_keys; }
-  /// All members route by this node's view.
-  bool is_agreed() const noexcept { return agreeing_ == view_.members.size(); }
+  /// Whether all hosts have reported complete lists for this view.
+  bool is_settled() const noexcept { return is_settled_; }
+  key_list& own_keys() noexcept { return own_keys_; }
+  const key_list& own_keys() const noexcept { return own_keys_; }
+  host_reports& reports() noexcept { return reports_; }
   /// Another node can take this one's keys.
   bool has_successor() const noexcept { return has_successor_; }
-  /// Whether this node has lost its rank, because it could not start the singleton.
+  /// Whether this node has given up on starting the singleton, which has not started since.
   bool has_given_way() const noexcept { return self().has_given_up(); }
   /// This node and all other hosts are drained. They then serve only each other's senders.
   bool is_last_resort() const noexcept {
@@ -121,6 +127,10 @@ class placement {
   bool needs_time() const noexcept;
   std::uint64_t view() const noexcept { return digest_; }
   const placement_state& state() const noexcept { return view_.members.front().state; }
+  /// The same, with the latest changes of `own_keys`.
+  const placement_state& announcement();
+  /// Null: the node is no member.
+  const placement_member* find_member(std::string_view name) const;
   const std::vector<placement_member>& members() const noexcept { return view_.members; }
   /// The nodes among which keys are hashed, and their numbers.
   const std::vector<serving_node>& candidates() const noexcept { return candidates_; }
@@ -147,13 +157,13 @@ class placement {
   bool may_establish() const;
   void follow_probation(tick now);
   void list_candidates();
-  void follow_agreement();
+  std::uint64_t identity_in_view(const placement_member& m) const;
+  bool is_skipped(const placement_member& m) const noexcept;
+  void follow_reports();
   void follow_hand_over();
-  bool is_sealed(const placement_member& m) const noexcept {
-    return m.state.view == digest_ && m.state.is_sealed;
-  }
+  destination route_to_owner(const std::string& key, tick now);
+  std::optional<destination> route_by_lists(const std::string& key) const;
   bool is_moving(std::string_view key, std::uint32_t owner) const;
-  destination route_among_drained(std::string_view key) const;
 
   // Singletons: placement_singleton.cpp.
   const placement_member* find_holder() const;
@@ -173,7 +183,7 @@ class placement {
   tick seen_at_;
   tick age_ = 0;  ///< like all durations here, without this node's own pauses
   bool knows_hosts_ = false, has_successor_ = false;
-  bool has_lost_host_ = false;
+  std::uint64_t routes_version_ = 0;
   ranking ranking_;
   probation probation_;
   bool uses_relapsing_hosts_ = false;  ///< because the group has no healthy one
@@ -184,19 +194,18 @@ class placement {
   std::map<std::uint32_t, tick> avoided_;
 
   std::uint64_t digest_ = 0;
-  std::size_t agreeing_ = 0, sealed_ = 0;  ///< members, with `digest_`
-  tick stalled_for_ = 0;  ///< since one of those numbers last rose
-  tick disagreed_for_ = 0;  ///< over any number of views; it falls quickly during an agreement
-  tick unsealed_for_ = 0;  ///< over any number of views
-  tick moved_at_ = 0;  ///< the last change of the view, or the end of the last hand-over
-  bool acts_alone_ = false;  ///< in this view
+  key_list own_keys_;
+  host_reports reports_;
+  bool is_settled_ = false;
   std::set<std::uint64_t> settled_;  ///< the members whose arrival or drain moves no more keys
   std::vector<serving_node> unsettled_;  ///< the other members with the role and the best rank
   std::set<std::uint32_t> recent_owners_;  ///< the hosts with that rank since the last hand-over
   bool moves_all_keys_ = false;  ///< one of those is still a member, and the best rank has changed
 
   std::uint64_t term_ = 0;
-  std::uint64_t rank_at_claim_ = 0;
+  std::uint32_t turn_at_claim_ = 0;
+  /// A second failure, while the singleton runs elsewhere, is not an outage that all nodes share.
+  bool has_retried_start_ = false;
   bool is_yielding_ = false;
   std::optional<placement_member> last_holder_;
   bool has_lost_holder_ = false;  ///< it has become unreachable without a hand-over

@@ -10,6 +10,8 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
+#include <vector>
 
 namespace coppice::detail {
 
@@ -22,20 +24,28 @@ inline constexpr tick event_wait_for_host_ms = 10'000;
 void discard(node* event, dead_letter_reason why, const cell& group) noexcept;
 
 /// Runs a group's `placement`, on the group's thread: gives it the time, announces its state, and
-/// finds out when the messages to another node have arrived.
+/// exchanges checks and reports with the other nodes.
 class placement_shell {
  public:
+  /// What delays the stop of a group. Only the wait for messages has a limit of its own.
+  enum class stop_work : std::uint8_t { none, messages, actors };
+
   class owner {
    public:
     virtual ~owner() = default;
-    /// The rules may have new answers, or a node has answered a probe.
-    virtual void on_placement() = 0;
-    /// While this holds, a stop of the group is delayed, for at most the actors' `shutdown` time.
-    virtual bool has_messages_to_finish() const = 0;
+    /// The rules may have new answers. `keys`: if not null, the only ones whose routes have
+/// changed.
+    virtual void on_placement(const std::vector<listed_key>* keys) = 0;
+    /// Called repeatedly once the group is told to stop.
+    virtual stop_work prepare_stop() = 0;
+    /// Whether this node owns the key, and runs its actor.
+    virtual bool runs(const std::string&) { return false; }
+    /// The owner of a key that this node lists has its own instance.
+    virtual void on_duplicate(const std::string&) {}
   };
 
-  placement_shell(cell& group, owner& router, placement_kind kind, bool has_role,
-                  const shutdown& of_actors);
+  placement_shell(cell& group, owner& router, placement_kind kind, bool has_role);
+  ~placement_shell();
   placement_shell(const placement_shell&) = delete;
   placement_shell& operator=(const placement_shell&) = delete;
 
@@ -47,8 +57,14 @@ class placement_shell {
   /// To be called after an event has been given to `rules`.
   void publish();
 
-  /// The group on another node with the role, to which the caller is about to send.
-  cell* use(std::uint32_t node);
+  host_report on_check(const placement_check& check);
+  /// The member that has sent the request which the group is handling; null if it is none.
+  const placement_member* sender() const;
+
+  /// The group on another node with the role.
+  cell* group_on(std::uint32_t node) const { return hosts_.at(node).group.get(); }
+  /// Sends one of the hand-over's requests there, behind all earlier messages.
+  void ask(std::uint32_t node, request* x, waiting& w);
   std::uint32_t stalled_shards(std::uint32_t node) const;
 
   /// A node was lost with a request.
@@ -62,40 +78,39 @@ class placement_shell {
   struct alarm : waiting {
     placement_shell* shell = nullptr;
   };
-  /// A request for room in the host's mailbox. It travels behind all earlier messages.
-  struct probe : alarm {
-    ~probe() { drop_answer(*this); }
+  struct question : alarm {
+    ~question() { drop_answer(*this); }
     std::uint32_t node = 0;
     std::uint64_t losses = 0;  ///< when it was sent
-    bool is_flush = false;
   };
   struct host {
     cell_ptr group;
-    bool is_used = false;  ///< since the last flush
     bool is_bypassed = false;  ///< its requests have been recalled
     std::uint64_t survived = 0;  ///< losses
-    std::unique_ptr<probe> open{};
+    tick checks_from = 0;  ///< after a failed check
+    std::unique_ptr<question> probe{}, check{};
   };
 
-  void send_probe(std::uint32_t node, host& to, bool is_flush);
-  void on_answer(probe& answered);
-  bool has_messages_to_finish() const;
-  bool defers_stop(const exit_reason& why);
+  std::unique_ptr<question> new_question(std::uint32_t node, void (*resume)(waiting&));
+  void on_probe_answer(question& answered);
+  void on_report(question& answered);
+  bool delays_stop();
+  bool defers_stop(const exit_reason& why, tick due);
   void set_alarm();
   void on_alarm();
 
   cell& group_;
   owner& router_;
   const cell_ptr registry_;  ///< `/coppice.groups`; null: the node has no peers
-  const tick shutdown_ms_;
   placement rules_;
   std::shared_ptr<const group_members> members_;
   std::map<std::uint32_t, host> hosts_;
-  std::uint64_t flushed_view_ = 0, losses_ = 0;
+  std::uint64_t losses_ = 0;
   placement_state published_;
   std::optional<exit_reason> deferred_stop_;
-  tick stop_by_ = 0;
-  bool may_stop_ = false;
+  tick stop_due_ = 0;  ///< see `attachment::defers_stop`
+  tick stop_by_ = 0;  ///< the end of the wait for messages; zero: it has not begun
+  bool may_stop_ = false, has_failed_check_ = false;
   alarm alarm_;
 };
 

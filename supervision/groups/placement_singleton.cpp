@@ -30,7 +30,32 @@ void placement::on_released(tick now) {
   term_ = 0;
   is_yielding_ = false;
   self().state.claim = singleton_claim::none;
+  self().state.has_started = false;
   on_time(now);
+}
+
+void placement::on_started(tick now) {
+  self().state.has_started = true;
+  turn_at_claim_ = self().state.turn = 0;
+  has_retried_start_ = false;
+  on_time(now);
+}
+
+bool placement::give_way(tick now) {
+  std::optional<std::uint32_t> last;
+  for (const placement_member& m : view_.members)
+    if (m.node != here && m.is_host() && !is_degraded(m))
+      last = std::max(last.value_or(state().turn), m.state.turn);
+  if (!last) return false;
+  self().state.turn = *last + 1;
+  self().state.has_started = false;
+  on_time(now);
+  return true;
+}
+
+bool placement::is_outdone() const {
+  const placement_member* const holder = find_holder();
+  return holder && holder->node != here;
 }
 
 const placement_member* placement::find_holder() const {
@@ -54,12 +79,12 @@ void placement::release_if_due() {
   if (!has_lease) is_yielding_ = false;
   if (term_ != 0) own.generation = term_;
   own.claim = has_lease ? running : waiting;
-  const bool is_unfit = !self().is_host() || self().rank > rank_at_claim_;
+  const bool is_unfit = !self().is_host() || own.turn > turn_at_claim_;
   const placement_member* const holder = find_holder();
-  const bool is_outdone =
+  const bool has_rival =
       holder && holder->node != here && (has_lease || !(holder->is_suspect || is_challenger()));
   // A node that waits for the lease goes on, because another one would begin that wait again.
-  if (view_.is_held_back || is_yielding_ || is_outdone || (is_unfit && has_successor_) ||
+  if (view_.is_held_back || is_yielding_ || has_rival || (is_unfit && has_successor_) ||
       (has_lease && has_better_host()))
     own.claim = has_lease ? releasing : none;
 }
@@ -102,6 +127,9 @@ void placement::follow_holder() {
   if (holder) {
     last_holder_ = *holder;
     vacant_for_ = 0;
+    if (holder->state.has_started && state().claim == singleton_claim::none && has_given_way() &&
+        !std::exchange(has_retried_start_, true))
+      self().state.turn = 0;
   }
   const auto is_last_holder = [this](const placement_member& m) {
     return m.node == last_holder_->node && m.epoch == last_holder_->epoch;
@@ -141,7 +169,7 @@ void placement::claim_if_due(tick now) {
         return is_starting || (m.state.claim == waiting && !m.is_suspect);
       });
   const bool is_vacant =
-      own.lacks_holder && !is_expected_elsewhere && (has_lost_holder_ || own.is_sealed);
+      own.lacks_holder && !is_expected_elsewhere && (has_lost_holder_ || is_settled_);
   // Watching a hung holder's lease takes a whole period, and costs a live holder nothing.
   const bool stands_by = kind_ == placement_kind::plain_singleton && !own.lacks_holder &&
                          !is_expected_elsewhere && find_holder()->is_suspect;
@@ -149,7 +177,8 @@ void placement::claim_if_due(tick now) {
   const bool is_overdue = kind_ == placement_kind::plain_singleton && own.lacks_holder &&
                           vacant_for_ >= longest_vacancy_ms;
   if (!(is_chosen && (is_vacant || stands_by)) && !is_challenger() && !is_overdue) return;
-  rank_at_claim_ = self().rank;
+  turn_at_claim_ = own.turn;
+  own_keys_.touch();
   own.claim = kind_ == placement_kind::durable_singleton || term_ != 0 ? running : waiting;
   own.generation = term_ != 0 ? term_ : next_generation();
   follow_holder();
@@ -163,6 +192,7 @@ placement::destination placement::route_to_singleton(tick now) {
   if (holder && !is_holder_away) {
     if (holder->state.claim == singleton_claim::releasing) return {moving, holder->node};
     if (holder->node == here) return {send};
+    if (!is_skipped(*holder) && !reports_.find(holder->node)->knows_sender) return {meeting};
     if (!holder->is_drained && !is_avoided(holder->node, now)) return {send, holder->node};
   }
   if (is_last_resort() && !view_.is_held_back && (is_durable || !holder)) return {send};

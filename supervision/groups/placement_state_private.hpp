@@ -15,7 +15,7 @@ enum class singleton_claim : std::uint8_t {
   none,
   waiting,  ///< for the lease; a durable singleton skips this
   running,
-  releasing,  ///< it finishes its mailbox and stops, while new messages wait for its successor
+  releasing,  ///< it is being handed over
 };
 
 /// The groups that route around a peer which is not responding. Each level includes the previous.
@@ -23,17 +23,16 @@ enum class bypass_level : std::uint8_t { none, replicas, durable };
 
 /// A node's part in the placement of one group. Sent between nodes, so fields may only be appended.
 struct placement_state {
-  /// Identifies the members by which the node routes. All that it has routed earlier has arrived.
-  std::uint64_t view = 0;
-  /// The node expects no more messages for keys that it does not own in `view`.
-  bool is_sealed = false;
-  std::vector<std::uint32_t> kept{};  ///< the sorted hashes of such keys that still have an actor
-  bool keeps_many = false;  ///< there are too many of them for `kept`
+  std::uint64_t life = 0;  ///< the group's first epoch on that node
+  std::uint64_t version = 0;  ///< of its `key_list`; a higher one makes the members check again
   singleton_claim claim = singleton_claim::none;
   std::uint64_t generation = 0;  ///< of two nodes that run a singleton, the higher one keeps it
   std::uint32_t reach = 0;  ///< for a singleton: the nodes that this one reaches, including itself
   bool lacks_holder = false;  ///< it reaches no node that runs the singleton
-  bool is_divided = false;  ///< it has given up waiting for agreement, and none has lasted since
+  bool has_started = false;  ///< the singleton, on this node, and has kept running
+  /// Above zero, the node could not start the singleton, and comes after those with a lower number.
+  /// The first time that the singleton then starts elsewhere, it is zero again.
+  std::uint32_t turn = 0;
   /// By partition of a queue, how often this node has closed it for its owner, modulo 256.
   std::vector<std::uint8_t> closed{};
   /// The host's rank counts in full; see `ranking`. This lasts for as long as the group runs there.
@@ -41,7 +40,6 @@ struct placement_state {
   /// The hosts on probation that have stayed up for long enough, as this node has seen them.
   std::vector<std::uint64_t> approved{};
 
-  bool keeps_any() const noexcept { return keeps_many || !kept.empty(); }
   bool operator==(const placement_state&) const = default;
 };
 
@@ -57,12 +55,11 @@ struct placement_member {
   bool is_suspect = false;
   bypass_level bypass = bypass_level::none;
   bool is_responding = false;  ///< it is bypassed only because it keeps relapsing
-  std::uint64_t rank = 0;  ///< `declared_rank`, unless `start_failures` has raised it
-  std::uint32_t declared_rank = 0;  ///< by the node's builder
+  std::uint32_t rank = 0;
   placement_state state{};  ///< `placement` ignores it for this node
 
   bool is_host() const noexcept { return has_role && !is_withdrawn && !is_drained; }
-  bool has_given_up() const noexcept { return rank > declared_rank; }
+  bool has_given_up() const noexcept { return state.turn > 0; }
 };
 
 struct placement_view {

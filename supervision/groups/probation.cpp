@@ -10,12 +10,12 @@ void probation::observe(std::span<const placement_member> members, tick now) {
     if (!known.current) continue;
     const auto m = std::ranges::find(members, node, &placement_member::node);
     if (m == members.end()) end_stay(known, true, now);
-    else if (!m->is_host() || m->epoch != known.current->epoch)
+    else if (!m->is_host() || m->has_given_up() || m->epoch != known.current->epoch)
       end_stay(known, !m->is_drained, now);
   }
   needs_time_ = false;
   for (const placement_member& m : members)
-    if (m.is_host() && m.declared_rank < members.front().declared_rank) follow(m, now);
+    if (m.is_host() && !m.has_given_up() && m.rank < members.front().rank) follow(m, now);
 }
 
 void probation::end_stay(record& of, bool is_loss, tick now) {

@@ -15,7 +15,7 @@ namespace coppice::detail {
 /// node. Pure. A process does not know how its predecessors have ended, so its peers count for it.
 ///
 /// A host is *lost* if it stops being a host without a drain: it has crashed, is unreachable, or
-/// has lost the store. Each loss doubles the time.
+/// has lost the store. So is one that could not start the singleton. Each loss doubles the time.
 class probation {
  public:
   static constexpr tick shortest_ms = 1'000, longest_ms = 256'000;

@@ -21,7 +21,7 @@ void lower(std::optional<T>& lowest, const T& value) {
 
 ranking::ranking(const placement_view& view, const member_test& is_degraded) {
   for (const placement_member& m : view.members)
-    if (may_be_incumbent(m)) lower(incumbent_rank_, m.declared_rank);
+    if (may_be_incumbent(m)) lower(incumbent_rank_, m.rank);
   std::optional<position> best_degraded;
   for (const placement_member& m : view.members)
     if (m.is_host()) lower(is_degraded(m) ? best_degraded : best_, position_of(m));
@@ -29,11 +29,11 @@ ranking::ranking(const placement_view& view, const member_test& is_degraded) {
 }
 
 bool ranking::is_incumbent(const placement_member& m) const noexcept {
-  return may_be_incumbent(m) && m.declared_rank == incumbent_rank_;
+  return may_be_incumbent(m) && m.rank == incumbent_rank_;
 }
 
 bool ranking::is_on_probation(const placement_member& m) const noexcept {
-  return !m.state.is_established && incumbent_rank_ && m.declared_rank < *incumbent_rank_;
+  return !m.state.is_established && incumbent_rank_ && m.rank < *incumbent_rank_;
 }
 
 std::strong_ordering ranking::compare(const placement_member& a,

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <utility>
+#include <tuple>
 
 namespace coppice::detail {
 
@@ -33,10 +33,11 @@ class ranking {
   bool is_level_with_best(const placement_member& m) const noexcept;
 
  private:
-  using position = std::pair<bool, std::uint64_t>;  ///< whether it is on probation, and its rank
+  /// Whether it is on probation, its turn, and its rank.
+  using position = std::tuple<bool, std::uint32_t, std::uint32_t>;
 
   position position_of(const placement_member& m) const noexcept {
-    return {is_on_probation(m), m.rank};
+    return {is_on_probation(m), m.state.turn, m.rank};
   }
 
   std::optional<std::uint32_t> incumbent_rank_;

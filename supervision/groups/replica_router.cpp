@@ -37,8 +37,7 @@ group::router::router(group& of, const pool_setup& options)
       sizer_(options.spec.replicas, max_copies_, in_hand_),
       admission_(*of.cell_, options.spec.max_wait.count(), request_source::actors),
       random_(static_cast<std::minstd_rand::result_type>(of.chance() ^ of.cell_->home().seed)),
-      placed_(*of.cell_, *this, placement_kind::replicas, options.spec.replicas > 0,
-              options.spec.child.shutdown) {
+      placed_(*of.cell_, *this, placement_kind::replicas, options.spec.replicas > 0) {
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
   if (registry_)
@@ -171,21 +170,13 @@ void group::router::update_nodes(group_peers&& elsewhere) {
 /// On a drained node, tells the registry once no requests from other nodes remain.
 void group::router::tell_if_empty() {
   if (!leaving_ || told_empty_ || !registry_) return;
-  if (!elsewhere_.empty() && !placed_.rules().may_release()) return;
+  if (!elsewhere_.empty() && !placed_.rules().own_keys().is_sealed()) return;
   ledger_->awaited = true;
   const bool any = std::any_of(wait_queue_.begin(), wait_queue_.end(),
                                [](const auto& entry) { return entry.second.routed.what->remote; });
   if (any || ledger_->for_others > 0) return;
   told_empty_ = true;
   registry_->send(new event_node<group_emptied>({detail_ref::make<group_ref>(group_.cell_)}));
-}
-
-bool group::router::has_messages_to_finish() const {
-  if (!leaving_ && copies() > 0) return false;
-  bool any = group_.cell_->depth() > 0 || (!held_events_.empty() && !placed_.rules().knows_hosts());
-  for (std::size_t i = 0; i < copies() && !elsewhere_.empty(); ++i)
-    if (const cell* x = replicas_.at(i)) any = !drain_.is_finished(*x) || any;
-  return any;
 }
 
 // ---- one-way events -----------------------------------------------------------------------------
@@ -205,15 +196,17 @@ void group::router::route_event(node* event) {
 }
 
 /// If no replica is running, the event waits in the mailbox of one that is restarting.
-bool group::router::try_route(node* event) {
+bool group::router::try_route(node* event, bool is_moved) {
   refresh_candidates();
   for (candidate& c : all_) c.most = 0;
   std::size_t to = choose_for(event->type->event->wire && copies() == 0 && !event->type->copy);
   for (std::size_t i = 0; to == no_candidate && i < copies(); ++i)
     if (replicas_.at(i)) to = i;
   if (to == no_candidate) return false;
-  (to < copies() ? replicas_.at(to) : placed_.use(1 + elsewhere_[to - copies()].at.node))
-      ->send(event);
+  cell& receiver =
+      *(to < copies() ? replicas_.at(to) : placed_.group_on(1 + elsewhere_[to - copies()].at.node));
+  if (is_moved) receiver.admit(event);
+  else receiver.send(event);
   return true;
 }
 
@@ -286,7 +279,7 @@ bool group::router::try_route(const routed_request& x) {
           std::accumulate(all_.begin(), all_.end(), std::uint32_t{1},
                           [](std::uint32_t n, const candidate& c) { return n + c.in_hand; }));
     begin_forwarding(x, ledger_, here ? to : place_of(elsewhere_[to - copies()]));
-    (here ? replicas_.at(to) : placed_.use(member))->ask(x.what);
+    (here ? replicas_.at(to) : placed_.group_on(member))->ask(x.what);
     return true;
   }
   if (cycle && copies() == max_copies_) {

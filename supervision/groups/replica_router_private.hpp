@@ -4,18 +4,19 @@
 #include <coppice/actors/detail/admission_control.hpp>
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/mailbox_reserve_private.hpp>
-#include <coppice/actors/detail/workload_private.hpp>
 #include <coppice/supervision/groups/detail/balancer.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
 #include <coppice/supervision/groups/placement_shell_private.hpp>
 #include <coppice/supervision/groups/pool_sizer_private.hpp>
 #include <coppice/supervision/groups/replica_queue_private.hpp>
 #include <coppice/supervision/groups/replica_set_private.hpp>
+#include <coppice/supervision/groups/transfers_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <random>
 #include <string>
 #include <vector>
@@ -25,7 +26,7 @@ namespace coppice::detail {
 /// Routes a group's events, and queues requests while no replica is free. Local replicas are
 /// preferred. A request from another node is never forwarded again; that node chooses where to
 /// retry.
-class group::router final : placement_shell::owner {
+class group::router final : placement_shell::owner, transfers::owner {
  public:
   router(group& of, const pool_setup& options);
   ~router() override;
@@ -40,6 +41,8 @@ class group::router final : placement_shell::owner {
   void serve();
   void update_nodes(group_peers&& elsewhere);
   group_state state();
+  placement_shell& placed() noexcept { return placed_; }
+  result<done> on_transfer(const transfer_page& page);
 
  private:
   struct alarm : waiting {
@@ -59,9 +62,9 @@ class group::router final : placement_shell::owner {
     wait_budget::share weight;
   };
 
-  void on_placement() override { serve(); }
-  bool has_messages_to_finish() const override;
-  bool try_route(node* event);
+  void on_placement(const std::vector<listed_key>*) override { serve(); }
+  /// `is_moved`: another mailbox has accepted it, so the limits no longer apply.
+  bool try_route(node* event, bool is_moved = false);
 
   /// A request is not forwarded if it came from another node, or if its event has no wire name.
   static bool may_leave(const request& x) { return !x.remote && x.type->event->wire; }
@@ -92,6 +95,14 @@ class group::router final : placement_shell::owner {
   void set_alarm();
   void on_alarm();
 
+  // A stopping node's replicas: replica_moves.cpp.
+  placement_shell::stop_work prepare_stop() override;
+  void collect_messages(cell& replica, std::size_t index);
+  std::optional<std::uint32_t> destination_of(const std::string& key) override;
+  void take_back(const std::string&, moving_items) override {}
+  moving_codec codec_for(const event_type& event) const override { return codec_of(event); }
+  void on_transferred(const std::string&) override {}
+
   // The size of the pool: replica_scaling.cpp.
   void note_busy_replicas();
   bool is_scheduler_saturated();
@@ -115,8 +126,11 @@ class group::router final : placement_shell::owner {
   wait_budget budget_{*group_.cell_};
   std::deque<held_event> held_events_;
   reserve_share held_reserve_;
-  mutable mailbox_drain drain_;  ///< of the replicas, when the group stops
   placement_shell placed_;
+  transfers transfers_{*group_.cell_, placed_, *this};
+  std::optional<hand_over> pauses_;  ///< of the replicas, once the group is told to stop
+  /// Once they have had to go: held by each that has not returned its messages yet.
+  std::shared_ptr<const void> collecting_;
   tick resized_at_ = 0;
   tick unchanged_since_ = 0;  ///< requests have waited for the same replicas since then
   /// The time and `core::saturated_time` since which the scheduler's load is judged.

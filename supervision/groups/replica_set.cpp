@@ -9,9 +9,6 @@ namespace coppice::detail {
 
 namespace {
 
-/// How long a surplus replica with an empty mailbox is kept because it is still busy.
-constexpr tick max_retirement_wait = 60'000;
-
 bool is_running(const cell* x) { return x && x->state() == cell_state::running; }
 
 }  // namespace
@@ -20,6 +17,12 @@ cell* group::replica_set::at(std::size_t i) const {
   if (i < options_.spec.replicas) return group_.child_at(static_cast<child_index>(i));
   const added_replica& r = added_[i - options_.spec.replicas];
   return exists(r) && !r.stopping ? r.actor.get() : nullptr;
+}
+
+std::span<const event_type* const> group::replica_set::events() const {
+  for (std::size_t i = 0; i < size_; ++i)
+    if (const cell* const replica = at(i)) return replica->type().events;
+  return {};
 }
 
 bool group::replica_set::is_complete() const {
@@ -40,7 +43,7 @@ void group::replica_set::resize(std::uint32_t size) {
     if (r.stopping && exists(r)) group_.delete_if_stopped(r.index);
     if (built + i >= size_) retire(r);
     else if (!exists(r) && !start(r, built + i + 1)) size_ = built + i;
-    else r = {r.actor, r.index, group_.cell_->now(), r.stopping};
+    else if (std::exchange(r.pauses, std::nullopt)) r.actor->hold_ticks(false);
   }
   while (is_shrinking() && !exists(added_.back())) added_.pop_back();
 }
@@ -55,13 +58,11 @@ bool group::replica_set::start(added_replica& r, std::uint32_t number) {
 void group::replica_set::retire(added_replica& r) {
   if (r.stopping || !exists(r)) return;
   const tick now = group_.cell_->now();
-  const workload work = workload_of(*r.actor);
-  // A child that keeps sending to the replica must not keep it for good.
-  if (!work.own.has_messages) r.has_emptied_mailbox = r.actor->owned_count() > 0;
-  else if (!r.has_emptied_mailbox) r.needed_at = now;
-  if ((work.is_busy() || work.has_postponed()) &&
-      (now - r.needed_at < max_retirement_wait || !r.descendants.is_finished(*r.actor)))
-    return;
+  if (!r.pauses) r.pauses.emplace(now, r.actor->shutdown_ms());
+  r.pauses->on_time(now);
+  const bool is_idle = !is_busy(*r.actor);
+  r.actor->hold_ticks(is_idle || r.pauses->is_paused());
+  if (!is_idle) return;
   r.stopping = true;
   group_.put_away(r.index);
 }

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/detail/descendant_work_private.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
+#include <coppice/supervision/groups/hand_over_private.hpp>
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <vector>
 
 namespace coppice::detail {
@@ -24,20 +26,21 @@ class group::replica_set {
   /// Whether a replica runs, and so does each added one. If not, more of them would not help.
   bool is_complete() const;
   /// Whether surplus replicas still exist, so that `resize` has to be called again.
-  bool is_shrinking() const noexcept { return options_.spec.replicas + added_.size() > size_; }
+  bool is_shrinking() const noexcept { return size_with_surplus() > size_; }
+  std::size_t size_with_surplus() const noexcept { return options_.spec.replicas + added_.size(); }
+  /// Those of the replicas' class. Empty if there is no replica.
+  std::span<const event_type* const> events() const;
 
   /// The size may stay smaller, if a replica cannot be created. A surplus replica is stopped once
-  /// it has finished its work.
+  /// it is idle.
   void resize(std::uint32_t size);
 
  private:
   struct added_replica {
     cell_ptr actor;
     child_index index = no_child;
-    tick needed_at = 0;  ///< when it was last part of the set, or had messages waiting
     bool stopping = false;
-    bool has_emptied_mailbox = false;  ///< since it was last needed; only if it has children
-    descendant_work descendants{};
+    std::optional<hand_over> pauses{};  ///< while it is surplus
   };
 
   bool exists(const added_replica& r) const {

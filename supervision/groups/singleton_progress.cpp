@@ -5,12 +5,6 @@
 
 namespace coppice::detail {
 
-void singleton_progress::on_left() noexcept {
-  const bool was_suspect = is_suspect_;
-  *this = {};
-  is_suspect_ = was_suspect;
-}
-
 singleton_progress::outcome singleton_progress::on_report(report_kind kind, bool is_exhausted,
                                                           tick now) {
   if (kind == report_kind::constructed) return outcome::open;
@@ -58,7 +52,7 @@ singleton_progress::outcome singleton_progress::on_time(tick now) {
 }
 
 singleton_progress::outcome singleton_progress::fail_for_subtree(tick now) noexcept {
-  has_failed_ = is_suspect_ = true;
+  has_failed_ = true;
   if (!moves_until_) moves_until_ = now + move_ms;
   return outcome::failed;
 }
@@ -66,7 +60,7 @@ singleton_progress::outcome singleton_progress::fail_for_subtree(tick now) noexc
 singleton_progress::outcome singleton_progress::check_start(tick now) noexcept {
   if (!is_running_ || !awaited_.empty() || !missing_.empty() || now < distrusted_until_)
     return outcome::open;
-  has_failed_ = is_suspect_ = false;
+  has_failed_ = false;
   moves_until_.reset();
   return outcome::started;
 }

@@ -16,15 +16,13 @@ class singleton_progress {
   enum class outcome : std::uint8_t { open, started, failed };
   /// If its subtrees give up twice within this time, they cannot run here.
   static constexpr tick relapse_ms = 10'000;
-  /// After a subtree's first failure, the singleton gets this long to move to another node.
+  /// From an attempt or a relapse on, the singleton gets this long to start or to move.
   static constexpr tick move_ms = 4'000;
 
   /// The singleton has no actor on this node any more.
-  void on_left() noexcept;
-  /// This node starts one. If its last tree has failed, messages wait until the new one runs.
-  void on_attempt(tick now) noexcept {
-    if (is_suspect_) moves_until_ = now + move_ms;
-  }
+  void on_left() noexcept { *this = {}; }
+  /// This node starts one. Its messages wait until that start has succeeded.
+  void on_attempt(tick now) noexcept { moves_until_ = now + move_ms; }
   /// `is_exhausted`: the reason of an end.
   outcome on_report(report_kind kind, bool is_exhausted, tick now);
   /// `has_given_way`: this node has done so before. It then accepts a tree that lacks actors with a
@@ -45,7 +43,6 @@ class singleton_progress {
   outcome check_start(tick now) noexcept;
 
   bool is_running_ = false, has_failed_ = false;
-  bool is_suspect_ = false;  ///< a subtree has failed, and no start has succeeded since
   bool has_subtree_ended_ = false;  ///< in this incarnation
   std::set<std::uint64_t> awaited_, missing_;
   std::optional<tick> exhausted_at_, moves_until_;

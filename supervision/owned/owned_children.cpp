@@ -30,6 +30,13 @@ subtree_news::stage stage_of(report_kind kind, const exit_reason& why) noexcept 
   return why.what() == exit_reason::kind::exhausted ? gave_up : settled;
 }
 
+/// An operator's call stops a child from another thread than its owner's.
+tick mailbox_time(const action& stop, const cell& owner) {
+  if (stop.drop_mailbox) return 0;
+  return this_worker.running == &owner ? owner.mailbox_time_for(stop.shutdown_ms())
+                                       : stop.shutdown_ms() / 2;
+}
+
 }  // namespace
 
 owned_children::generation::generation(const supervisor_spec& spec, std::uint64_t chance)
@@ -351,7 +358,7 @@ void owned_children::carry_out(action& a, access& locked) {
     case action::kind::kill:
       if (std::stop_source source =
               child.post_end(a.what == action::kind::stop ? control::stop : control::kill,
-                             std::move(a.reason), !a.late);
+                             std::move(a.reason), !a.late, mailbox_time(a, owner_));
           source.stop_possible())
         locked.stops.push_back(std::move(source));
       break;

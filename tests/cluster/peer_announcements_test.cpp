@@ -20,9 +20,7 @@ namespace {
 
 constexpr std::size_t first_peer = 0, second_peer = 1;
 
-hosted_group stock(std::uint64_t rank = 0) {
-  return {.path = "/shop/stock", .copies = 2, .rank = rank};
-}
+hosted_group stock() { return {.path = "/shop/stock", .copies = 2}; }
 hosted_group news(std::uint64_t gaps = 0) {
   return {.path = "/shop/news", .copies = 1, .kind = group_kind::channel, .gaps = gaps};
 }
@@ -56,16 +54,6 @@ TEST_CASE_FIXTURE(two_peers, "a drained peer is listed, but gets no requests") {
   CHECK(peers.stalled_shards(routes[0].peer) == 4);
   CHECK(peers.drained("/shop/stock") == 1);
   CHECK(peers.places_of("/shop/other").empty());
-}
-
-TEST_CASE_FIXTURE(two_peers, "an unready peer keeps its rank only for a plain singleton") {
-  peers.on_announcement(first_peer, {.node = "beta", .groups = {stock(1)}, .ready = false});
-  peers.on_announcement(second_peer, {.node = "delta", .groups = {stock(2)}});
-  CHECK(peers.peer_ranks("/shop/stock", true) == std::set<std::uint64_t>{2});
-  CHECK(peers.peer_ranks("/shop/stock", false) == std::set<std::uint64_t>{1, 2});
-  CHECK_FALSE(peers.on_status(second_peer, opinion::suspect, "first").has_value());
-  CHECK(peers.peer_ranks("/shop/stock", false) == std::set<std::uint64_t>{1});
-  CHECK(peers.routes_to("/shop/stock", false).size() == 2);
 }
 
 TEST_CASE_FIXTURE(two_peers, "only ready peers that share a group contribute their builds") {
@@ -145,16 +133,4 @@ TEST_CASE_FIXTURE(two_peers, "a drain waits for the peers that are up") {
   CHECK(peers.is_drain_known());
   peers.reset_drain();
   CHECK_FALSE(peers.is_drain_known());
-}
-
-TEST_CASE_FIXTURE(two_peers, "suspect peers must hear too that a drained node has released keys") {
-  const std::uint64_t before = peers.drain_step();
-  peers.on_status(second_peer, opinion::suspect, "first");
-  peers.on_keys_released();
-  peers.on_drain_known(first_peer, peers.drain_step());
-  peers.on_drain_known(second_peer, before);
-  CHECK_FALSE(peers.is_drain_known());
-  SUBCASE("it answers") { peers.on_drain_known(second_peer, peers.drain_step()); }
-  SUBCASE("it is lost") { peers.on_status(second_peer, opinion::unreachable, "first"); }
-  CHECK(peers.is_drain_known());
 }

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/bring_up.hpp>
 #include <coppice/runtime/command/pids.hpp>
+#include <coppice/runtime/command/up_client.hpp>
+#include <coppice/runtime/command/up_config.hpp>
 
 #include <doctest/doctest.h>
 
@@ -10,6 +13,7 @@
 #include <string>
 #include <vector>
 
+#include "eventually.hpp"
 #include "process.hpp"
 #include "tools.hpp"
 
@@ -49,6 +53,63 @@ TEST_CASE("up starts each node with the file and its name, and Ctrl-C stops them
   p.signal(SIGINT);
   CHECK(p.exit_code() == 0);
   CHECK(contains(p.output(), "beta  | has stopped\n"));
+}
+
+TEST_CASE("up derives its wait for a stop from the cluster file, unless its flag sets it") {
+  using namespace std::chrono_literals;
+  using coppice::command::launch_options_of;
+  coppice::cluster_config config;
+  CHECK(launch_options_of(config, {}).stop_deadline == 35s);
+  config.cluster.stop_deadline = 1s;
+  CHECK(launch_options_of(config, {}).stop_deadline == 11s);
+  config.cluster.stop_deadline = 60s;
+  CHECK(launch_options_of(config, {}).stop_deadline == 84s);
+  CHECK(launch_options_of(config, {}).follows_file);
+  CHECK(launch_options_of(config, {.stop_deadline = 3s}).stop_deadline == 3s);
+  CHECK_FALSE(launch_options_of(config, {.stop_deadline = 3s}).follows_file);
+}
+
+TEST_CASE("up waits longer for a stop once a node has started with a file that needs it") {
+  using namespace coppice::command;
+  const tools::folder f;
+  const std::string slow =
+      R"(trap "sleep 0.3; exit 0" TERM; echo ready; while :; do sleep 0.05; done)";
+  const std::string path = cluster(f, slow, slow);
+  for (const bool follows_file : {true, false}) {
+    tools::process p{[&] {
+      const coppice::cluster_config config = coppice::read_config(path).value();
+      up_config file{current_context(path, {}), config};
+      return run_processes(
+          processes_of({config.nodes[0]}, {.config_path = path}).value(),
+          {.stop_deadline = std::chrono::milliseconds{1}, .follows_file = follows_file}, nullptr,
+          &file);
+    }};
+    REQUIRE(p.printed("alpha | ready"));
+    p.signal(SIGTERM);
+    CHECK_MESSAGE(p.exit_code() == (follows_file ? 0 : 1), p.output());
+  }
+}
+
+TEST_CASE("restart, scale and start wait for the stop deadline of the file and of running nodes") {
+  using namespace std::chrono_literals;
+  const tools::folder f;
+  const std::string path = cluster(f, orderly, orderly);
+  coppice::cluster_config config = coppice::read_config(path).value();
+  coppice::command::up_client client{config, path};
+  CHECK(client.restart_deadline() == 120s);
+  config.cluster.stop_deadline = 60s;
+  CHECK(client.restart_deadline() == 169s);
+
+  std::string text;
+  std::getline(std::ifstream{path}, text, '\0');
+  f.file("cluster.toml", text.insert(text.find("[tls]"), "stop_deadline_ms = 600000\n"));
+  auto p = up({path});
+  CHECK(tools::eventually([&client] {
+    client.refresh();
+    return client.restart_deadline() == 925s;
+  }));
+  p.signal(SIGTERM);
+  CHECK(p.exit_code() == 0);
 }
 
 TEST_CASE("up prints the link to the dashboard of each node that serves HTTP") {

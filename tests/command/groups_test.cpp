@@ -55,6 +55,14 @@ TEST_CASE("a group with ranks is shown with the rank of each host") {
       "/unranked    beta  0         0          0          0        -        -\n"));
 }
 
+TEST_CASE("the actors that are too busy to move are counted, and some are named") {
+  const std::string answer =
+      answer_of_beta(R"(,"staying":7,"staying_examples":["'a' owes a reply","'b' is idle"])");
+  CHECK(groups_table({read_groups(answer).value()})
+            .ends_with("beta: 7 actors of /shop/stock stay until they are idle; 'a' owes a reply; "
+                       "'b' is idle\n"));
+}
+
 TEST_CASE("each node's copy of a registry is shown below the groups") {
   std::string answer = answer_of_beta("");
   answer.insert(answer.rfind('}'),

@@ -296,6 +296,12 @@ TEST_CASE_FIXTURE(fixture, "a node is drained, asked again and restarted, each w
   CHECK(told.back() == "127.0.0.1:9 may drain beta: this is the node 'alpha', not 'beta'");
 }
 
+TEST_CASE_FIXTURE(fixture, "a node names the keys that are too busy to move") {
+  node.all_groups.groups = {{.path = "/app", .staying = 2, .staying_examples = {"'a' is idle"}}};
+  CHECK(
+      ask("GET", "/api/groups").body.contains(R"("staying":2,"staying_examples":["'a' is idle"])"));
+}
+
 TEST_CASE_FIXTURE(fixture, "a node tells its groups") {
   http::group_row g{"/shop/stock", 2, 1, 3, 0, 4};
   g.places.push_back({"beta", 2, "suspect"});

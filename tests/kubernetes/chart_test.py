@@ -114,6 +114,21 @@ class Chart(unittest.TestCase):
             self.assertEqual(pod_template(render(affinity=given))["spec"]["affinity"],
                              {"podAntiAffinity": {**required, preferred: [*own, rule]}})
 
+    def test_the_grace_period_covers_pre_stop_and_the_stop_deadline(self) -> None:
+        def grace(objects: Objects) -> object:
+            return pod_template(objects)["spec"]["terminationGracePeriodSeconds"]
+
+        self.assertEqual(grace(render()), 40)
+        self.assertEqual(grace(render("--set", "config.cluster.stop_deadline_ms=60001")), 76)
+        for version, hook in {"1.30.0": {"sleep": {"seconds": 20}},
+                              "1.29.0": {"exec": {"command": ["sleep", "20"]}}}.items():
+            objects = render("--kube-version", version, preStopSeconds=20,
+                             config={"cluster": {"stop_deadline_ms": 3_600_000}})
+            self.assertEqual(grace(objects), 3630)
+            self.assertEqual(checked_cluster_file(objects)["cluster"]["stop_deadline_ms"], 3_600_000)
+            self.assertEqual(pod_template(objects)["spec"]["containers"][0]["lifecycle"],
+                             {"preStop": hook})
+
     def test_one_pod_requires_no_peer(self) -> None:
         self.assertEqual(checked_cluster_file(render(replicas=1))["node"][0]["count"]["min"], 1)
 
@@ -202,6 +217,9 @@ class Chart(unittest.TestCase):
             "resources.requests=null,autoscaling.cpu=70": "resources.requests.cpu",
             "service.targetPort=8100": "the node uses itself",
             "config.node.http_tls=false": "the chart generates it",
+            "config.cluster.stop_deadline_ms=60s": "stop_deadline_ms",
+            "config.cluster.stop_deadline_ms=60": "stop_deadline_ms",
+            "preStopSeconds=0": "preStopSeconds",
             "config.node[0].zone=a": "must be a map",
             "podMonitor.enabled=true,networkPolicy.enabled=true": "networkPolicy.admins",
         }.items():

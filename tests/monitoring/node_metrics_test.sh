@@ -25,12 +25,6 @@ add_node alpha hooks 'roles = ["courier"]' 'arguments = ["--inner"]'
 start_cluster
 until_so well || fail "the cluster did not start"
 
-echo "coppice_ready follows /health/ready"
-expect coppice_ready == 1
-coppice drain alpha --yes >/dev/null && expect coppice_ready == 0 && coppice undrain alpha >/dev/null ||
-  fail "drain"
-expect coppice_ready == 1
-
 echo "a commit that waits for a hung store process is recorded with its wait"
 post_hook() { curl -sf "http://$door/?id=$1&url=http://$door/" -d hello; }
 commits='coppice_store_seconds_count{operation="commit"}'
@@ -49,6 +43,13 @@ wait $posting
 await "$commits" '>' "$before"
 expect "$quick_commits" '<' "$quick_before + $(value "$commits") - $before"
 await 'coppice_store_seconds_count{operation="read"}' '>' 0
+
+# After the commit above, which must not meet a partition that is moving.
+echo "coppice_ready follows /health/ready"
+await coppice_ready == 1
+coppice drain alpha --yes >/dev/null && expect coppice_ready == 0 && coppice undrain alpha >/dev/null ||
+  fail "drain"
+expect coppice_ready == 1
 
 echo "the expiry is that of the certificate and of its CA"
 old=$(expiry_of certs/alpha.crt) ca=$(expiry_of certs/ca.crt)

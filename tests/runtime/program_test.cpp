@@ -4,12 +4,14 @@
 #include <doctest/doctest.h>
 
 #include <csignal>
+#include <fstream>
 #include <stdexcept>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "process.hpp"
+#include "scratch.hpp"
 
 using namespace coppice;
 using namespace std::chrono_literals;
@@ -324,6 +326,32 @@ TEST_CASE("what a program sets for its node is the default, and the command line
     CHECK(child.exit_code() == 0);
     CHECK(child.output() == (given ? "2 8000 4\n" : "3 7000 5\n"));
   }
+}
+
+TEST_CASE("the stop deadline comes from the flag, or else the program, or else the cluster file") {
+  const tools::scratch here;
+  const std::string file = here.path / "cluster.toml";
+  std::ofstream{file} << "[cluster]\nname = 'shop'\nstop_deadline_ms = 60000\n"
+                         "[tls]\ninsecure = true\n[[node]]\nname = 'a'\naddress = 'unix:"
+                      << (here.path / "a").string() << "'\n";
+  const auto deadline_with = [&file](std::chrono::milliseconds own, const std::string& flag) {
+    tools::process child{[&] {
+      program p{"shop", "Sells paper."};
+      p.node().stop_deadline = own;
+      p.when_up([&p](node&) {
+        std::printf("%lld", static_cast<long long>(p.node().stop_deadline.count()));
+        p.end().stop();
+      });
+      std::vector<std::string> arguments{"--config", file, "--node", "a", "--log-level", "off"};
+      if (!flag.empty()) arguments.push_back(flag);
+      return call(p, std::move(arguments), [](children& c) { c.add<printer>("printer"); });
+    }};
+    CHECK(child.exit_code() == 0);
+    return child.output();
+  };
+  CHECK(deadline_with(node_options{}.stop_deadline, "") == "60000");
+  CHECK(deadline_with(7s, "") == "7000");
+  CHECK(deadline_with(7s, "--stop-deadline-ms=25000") == "25000");
 }
 
 TEST_CASE("a flag of the node's gives way to the program's own of that name") {

@@ -13,6 +13,7 @@
 #include <cstdlib>
 #include <string>
 
+#include "eventually.hpp"
 #include "process.hpp"
 #include "scratch.hpp"
 
@@ -76,8 +77,37 @@ TEST_CASE("a node tells its service manager that it is up, lives, and stops") {
   node.signal(SIGTERM);
   std::string last;
   while ((last = heard.next()) == "WATCHDOG=1") continue;
-  CHECK(last == "STOPPING=1\nSTATUS=stopping");
+  CHECK(last.starts_with("STOPPING=1\nSTATUS=stopping\n"));
   CHECK(node.exit_code() == 0);
+}
+
+TEST_CASE("a stopping node extends its service manager's timeout once, before `before_stop`") {
+  const tools::scratch here;
+  const std::string path = here.path / "notify";
+  const manager heard{path};
+  ::setenv("NOTIFY_SOCKET", path.c_str(), 1);
+  tools::process node{[&here] {
+    coppice::program shop{"shop", ""};
+    shop.node().stop_deadline = 10min;
+    shop.before_stop([&here](coppice::node&) {
+      return tools::eventually([&here] { return exists(here.path / "heard"); }) ? 0 : 1;
+    });
+    char name[] = "shop";
+    char* arguments[] = {name, nullptr};
+    return shop.run(1, arguments, [](coppice::children&) {});
+  }};
+  ::unsetenv("NOTIFY_SOCKET");
+  REQUIRE(heard.next().starts_with("READY=1"));
+  node.signal(SIGTERM);
+  const std::string text = heard.next(),
+                    start = "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=";
+  create_directory(here.path / "heard");
+  REQUIRE(text.starts_with(start));
+  const std::chrono::microseconds extension{std::stoll(text.substr(start.size()))};
+  CHECK(extension > 9min);
+  CHECK(extension <= 10min + 10s);
+  CHECK(node.exit_code() == 0);
+  CHECK(heard.next(0) == "nothing");
 }
 
 TEST_CASE("a node whose workers are all stuck does not say that it lives") {

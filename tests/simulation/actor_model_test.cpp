@@ -294,13 +294,10 @@ TEST_CASE("children keep a keyed parent from passivation, but end when it moves"
   b.run.advance(5s);
   const std::size_t owner = b.node_with_child(), other = (owner + 1) % 3;
   REQUIRE(owner < 3);
-  REQUIRE(b.ask(other, b.at[other].rooms, shutter{}));
-  auto postponed = b.begin(other, b.at[other].rooms, inquiry{});
-  b.run.advance(100ms);
   b.drain(owner);
   b.run.advance(2s);
   CHECK(b.seen.at(owner).alive == 0);
-  CHECK(postponed.take());
+  CHECK(b.ask(other, b.at[other].rooms, inquiry{}));
 }
 
 TEST_CASE("postponed messages keep a keyed actor from passivation") {

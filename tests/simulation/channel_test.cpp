@@ -380,16 +380,22 @@ TEST_CASE("a durable actor's send to a channel waits for its commit") {
   CHECK(p.all_got({1, 2}));
 }
 
-TEST_CASE("a durable member commits a channel's events, and leaves when it is passivated") {
+TEST_CASE("a durable member commits a channel's events, and is not passivated") {
   plant p{{}, true};
   p.start();
   REQUIRE(p.ask(0, p.at[0].logs, raise_alert{"south", 1}));
   p.publish(0, 2, "logs");
   p.run.advance(25s);
-  for (std::size_t node = 0; node < 3; ++node) CHECK(p.metric(node, "memberships") == 1);
   p.publish(0, 3, "logs");
+  p.run.advance(1s);
+  CHECK(p.loaded.empty());
+  for (std::size_t node = 0; node < 3; ++node) {
+    p.run.end(node, testing::crash::killed);
+    p.run.start(node);
+    p.run.advance(3s);
+  }
   REQUIRE(p.ask(0, p.at[0].logs, raise_alert{"south", 4}));
-  CHECK(p.loaded == levels{1, 2});
+  CHECK(p.loaded == levels{1, 2, 3});
 }
 
 TEST_CASE("a channel follows the access rules") {

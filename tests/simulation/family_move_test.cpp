@@ -9,7 +9,6 @@
 #include <coppice/supervision/spawn_child.hpp>
 
 #include <algorithm>
-#include <numeric>
 #include <vector>
 
 using namespace simulated_trees;
@@ -25,7 +24,6 @@ enum class habit : std::uint8_t {
   long_poll,
   endless_handler,
   spawner,
-  two_loops,
   ticks
 };
 
@@ -79,7 +77,6 @@ class stage : public actor<chore, again> {
     if (--how.stages > 0) next_ = spawn_child<stage>(*this, {}, how).value();
     if (how.also == habit::ticks) send_every(100ms, again{});
     else if (how.also != habit::none) send(self(), again{});
-    if (how.also == habit::two_loops) send(self(), again{});
   }
   task<done> on(const chore& x) {
     auto working = pause(millis{next_ ? x.takes_ms / 2 : x.takes_ms});
@@ -94,7 +91,7 @@ class stage : public actor<chore, again> {
       ask(spawn_child<silent>(*this, {}).value(), never{}, 24h).then([](const result<done>&) {});
       co_return;
     }
-    if (how_.also == habit::eager_loop || how_.also == habit::two_loops) send(self(), again{});
+    if (how_.also == habit::eager_loop) send(self(), again{});
     do {
       auto waiting = pause(1s);
       co_await waiting;
@@ -120,7 +117,7 @@ class parent : public actor<chore, locate, ended> {
   location on(const locate&) const { return {how_.node}; }
   void on(const ended&) {
     child_ = spawn_child<stage>(*this, {}, how_).value();
-    watch(child_);
+    if (how_.also == habit::spawner) watch(child_);
   }
 
  private:
@@ -142,6 +139,23 @@ class worker : public actor<chore, locate> {
 
  private:
   const setup how_;
+};
+
+/// Its chores last until it is asked to stop.
+class watchman : public actor<chore, locate> {
+ public:
+  explicit watchman(setup how) : node_(how.node) {}
+  task<done> on(const chore&) {
+    while (!stop_token().stop_requested()) {
+      auto waiting = pause(100ms);
+      co_await waiting;
+    }
+    co_return done{};
+  }
+  location on(const locate&) const { return {node_}; }
+
+ private:
+  const std::uint32_t node_;
 };
 
 class door : public actor<chore, locate, lock_door> {
@@ -179,15 +193,13 @@ struct groups_of : three_trees<ref<chore, locate>> {
     if constexpr (std::is_same_v<Actor, door>) locks.at(how.node) = made;
     return made;
   }
-  void begin_drain() {
-    send(host, registry<group_hosts::leave_all>(host), group_hosts::leave_all{true});
-  }
+  void begin_drain() { run.drain(host); }
   /// Drains the host, and returns how long the key has stayed there.
-  millis move() {
+  millis move(millis limit = 10min) {
     const auto begin = run.now();
     const detail::actor_counts& counts = detail::core_of(run[host].system()).totals;
     begin_drain();
-    run.advance_until([&counts] { return counts.actors() == 0; }, 10min);
+    run.advance_until([&counts] { return counts.actors() == 0; }, limit);
     return std::chrono::duration_cast<millis>(run.now() - begin);
   }
 
@@ -243,21 +255,15 @@ TEST_CASE("requests that a moving parent answers meanwhile are finished by its c
   CHECK(c.ask(c.other, c.at[c.other], locate{}).value().node != c.host);
 }
 
-TEST_CASE("a child that never rests does not prevent a move") {
+TEST_CASE("a child that never rests keeps its parent, but a child's periodic timer does not") {
   int finished = 0;
-  const auto time_to_move = [&finished](habit also, millis age = 0ms) {
-    groups_of<parent> c{{.finished = &finished, .also = also}};
-    c.run.advance(age);
-    return c.move();
+  const auto time_to_move = [&finished](habit also) {
+    return groups_of<parent>{{.finished = &finished, .also = also}}.move(2min);
   };
-  CHECK(time_to_move(habit::none) < 200ms);
-  CHECK(time_to_move(habit::self_loop) < 9s);
-  CHECK(time_to_move(habit::eager_loop) < 9s);
-  CHECK(time_to_move(habit::spawner) < 25s);
-  CHECK(time_to_move(habit::long_poll) < 62s);
-  CHECK(time_to_move(habit::long_poll, 1min) < 200ms);
-  CHECK(time_to_move(habit::endless_handler) < 67s);
-  CHECK(time_to_move(habit::endless_handler, 1min) < 6s);  // the stop waits for the handler
+  for (const habit also : {habit::none, habit::ticks}) CHECK(time_to_move(also) < 200ms);
+  for (const habit also :
+       {habit::self_loop, habit::spawner, habit::long_poll, habit::endless_handler})
+    CHECK(time_to_move(also) >= 2min);
 }
 
 TEST_CASE("a move follows one message through a long pipeline of descendants") {
@@ -277,8 +283,36 @@ TEST_CASE("a singleton's children get its shutdown time for their mailboxes") {
   c.run.advance(100ms);
   CHECK(c.move() < 4s);
   CHECK(finished == 30);
-  CHECK(groups{{.finished = &finished, .also = habit::long_poll}, groups::singleton}.move() < 2s);
-  CHECK(groups{{.finished = &finished, .also = habit::eager_loop}, groups::singleton}.move() < 3s);
+  CHECK(groups{{.finished = &finished, .also = habit::long_poll}, groups::singleton}.move() < 11s);
+  CHECK(groups{{.finished = &finished, .also = habit::eager_loop}, groups::singleton}.move() < 11s);
+}
+
+TEST_CASE("a drained singleton waits for the requests that it has delegated") {
+  int finished = 0;
+  using groups = groups_of<parent>;
+  groups c{{.finished = &finished, .delegates = true}, groups::singleton};
+  std::vector<testing::executor::question<chore>> asked;
+  c.run.run_on(c.other, [&](testing::simulated_node& n) {
+    for (int i = 0; i < 300; ++i) asked.push_back(n.run().begin_ask(c.at[c.other], chore{}, 1min));
+  });
+  c.run.advance(100ms);
+  CHECK(c.move() < 35s);
+  c.run.advance(100ms);
+  for (auto& each : asked) REQUIRE(each.take());
+}
+
+TEST_CASE("a drained singleton's handler can end at its stop token, and reply") {
+  int finished = 0;
+  using groups = groups_of<watchman>;
+  groups c{{.finished = &finished}, groups::singleton};
+  std::optional<testing::executor::question<chore>> asked;
+  c.run.run_on(c.other, [&](testing::simulated_node& n) {
+    asked = n.run().begin_ask(c.at[c.other], chore{}, 1h);
+  });
+  c.run.advance(100ms);
+  CHECK(c.move() < 6s);
+  c.run.advance(100ms);
+  CHECK(asked.value().take());
 }
 
 TEST_CASE("the timer of a singleton's child does not hide that child's last message") {
@@ -291,30 +325,17 @@ TEST_CASE("the timer of a singleton's child does not hide that child's last mess
   CHECK(finished == 3);
 }
 
-TEST_CASE("a postponed request follows its key, also from the key's own node") {
+TEST_CASE("postponed messages follow a key whose node stops") {
   int finished = 0;
   groups_of<door> c{{.finished = &finished}};
   REQUIRE(c.ask(c.host, c.locks.at(c.host), lock_door{}));
-  auto local = c.begin(c.host, c.at[c.host], chore{});
+  c.send(c.host, c.at[c.host], chore{});
   auto remote = c.begin(c.other, c.at[c.other], chore{});
   c.run.advance(100ms);
-  c.move();
-  c.run.advance(500ms);
-  CHECK(local.take());
+  c.run.shut_down(c.host, 4s);
+  c.run.advance(3s);
+  CHECK(finished == 2);
   CHECK(remote.take());
-}
-
-TEST_CASE("a successor may need more than 5 s for the messages that have waited for it") {
-  int finished = 0;
-  groups_of<worker> c{{.finished = &finished}};
-  c.send(c.other, c.at[c.other], chore{"a", 3'000});
-  c.run.advance(100ms);
-  c.begin_drain();
-  c.run.advance(500ms);
-  for (int i = 0; i < 18'000; ++i) c.send(c.other, c.at[c.other], chore{"a", 1});
-  for (int i = 0; i < 100; ++i, c.run.advance(200ms)) c.send(c.other, c.at[c.other], chore{"a", 1});
-  c.run.advance(60s);
-  CHECK(finished == 18'101);
 }
 
 // ---- one node -----------------------------------------------------------------------------------
@@ -349,7 +370,7 @@ TEST_CASE("a shrinking pool waits for the children of its replicas") {
   int finished = 0;
   habit also = habit::none;
   SUBCASE("that only have their jobs") {}
-  SUBCASE("that never rest") { also = habit::self_loop; }
+  SUBCASE("that have a periodic timer") { also = habit::ticks; }
   ref<chore> pool;
   one_node n{[&](children& top) {
     pool = top.replicas<clerk>({.id = "pool", .max_in_flight = 1, .max_replicas = 4},
@@ -363,13 +384,11 @@ TEST_CASE("a shrinking pool waits for the children of its replicas") {
   CHECK(detail::core_of(n.run.system()).totals.actors() == 2);
 }
 
-TEST_CASE("a full group evicts no parent whose child has work, unless that never rests") {
+TEST_CASE("a full group evicts no parent whose child has work") {
   int finished = 0;
   habit also = habit::none;
   SUBCASE("the child finishes") {}
   SUBCASE("the child never rests") { also = habit::self_loop; }
-  SUBCASE("the child always has a message from itself") { also = habit::eager_loop; }
-  SUBCASE("the child has two loops") { also = habit::two_loops; }
   ref<chore, locate> all;
   one_node n{[&](children& top) {
     all = top.keyed<parent>({.id = "all", .capacity = 1}, setup{&finished, also});
@@ -379,28 +398,12 @@ TEST_CASE("a full group evicts no parent whose child has work, unless that never
   const auto refused = n.run.ask(all, locate{"b"});
   REQUIRE_FALSE(refused);
   CHECK(refused.error().message().find("stop their children") != std::string::npos);
-  n.run.advance(also == habit::two_loops ? 300s : 60s);
+  n.run.advance(2h);
   CHECK(finished == 100);
-  CHECK(n.run.ask(all, locate{"b"}));
+  CHECK(n.run.ask(all, locate{"b"}).has_value() == (also == habit::none));
 }
 
-TEST_CASE("after an hour, a full group evicts an actor with postponed messages, and counts them") {
-  int finished = 0;
-  ref<chore, locate, lock_door> all;
-  one_node n{[&](children& top) {
-    all = top.keyed<door>({.id = "all", .capacity = 1}, setup{&finished});
-  }};
-  n.run.send(all, lock_door{});
-  n.run.send(all, chore{});
-  n.run.advance(59min);
-  CHECK(n.run.ask(all, locate{"b"}).error().code() == errc::limit);
-  n.run.advance(2min);
-  CHECK(n.run.ask(all, locate{"b"}));
-  const dead_letter_counts lost = n.run.system().dead_letters();
-  CHECK(std::accumulate(lost.begin(), lost.end(), std::uint64_t{0}) == 1);
-}
-
-TEST_CASE("postponed one-way messages keep an unused actor unless a new key needs its place") {
+TEST_CASE("postponed one-way messages keep an unused actor") {
   int finished = 0;
   ref<chore, locate, lock_door> all;
   one_node n{[&](children& top) {
@@ -446,13 +449,24 @@ class writer : public actor<chore, locate> {
 
 }  // namespace
 
+TEST_CASE("a full group takes a new key while its actors are being passivated") {
+  int flushed = 0;
+  ref<chore, locate> all;
+  one_node n{[&](children& top) {
+    all = top.keyed<writer>({.id = "all", .passivate_after = 1s, .capacity = 1}, &flushed, 0U);
+  }};
+  REQUIRE(n.run.ask(all, locate{"a"}));
+  n.run.advance(2s);
+  CHECK(n.run.ask(all, locate{"b"}));
+}
+
 TEST_CASE("a stopping node's backlog leaves its groups their shutdown time") {
   bool is_singleton = false, is_backlog_elsewhere = false;
   SUBCASE("replicas") {}
   SUBCASE("a singleton") { is_singleton = true; }
   SUBCASE("the backlog of a group that stops earlier") { is_backlog_elsewhere = true; }
-  millis deadline = 25s;
-  SUBCASE("a deadline that the shutdown time only just fits into") { deadline = 18s; }
+  millis deadline = 50s;
+  SUBCASE("a deadline that the shutdown time only just fits into") { deadline = 38s; }
   struct both {
     ref<chore, locate> writers, workers;
   };
@@ -475,7 +489,7 @@ TEST_CASE("a stopping node's backlog leaves its groups their shutdown time") {
     c.send(host, is_backlog_elsewhere ? c.at.at(host).workers : c.at.at(host).writers, chore{});
   c.run.advance(100ms);
   c.run.shut_down(host, deadline);
-  REQUIRE(c.run.advance_until([&] { return !c.run[host].running(); }, 30s));
+  REQUIRE(c.run.advance_until([&] { return !c.run[host].running(); }, 60s));
   CHECK(flushed == 1);
 }
 

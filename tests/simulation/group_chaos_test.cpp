@@ -63,8 +63,9 @@ void make_trouble(office& o, troubles which) {
   }
 }
 
-totals play(std::uint64_t seed, troubles which = troubles::all) {
-  office o{seed, {"desk", "beta", "gamma", "delta"}};
+totals play(std::uint64_t seed, troubles which = troubles::all,
+            const liveness_options& liveness = loopback_liveness) {
+  office o{seed, {"desk", "beta", "gamma", "delta"}, liveness};
   totals t;
   std::vector<testing::executor::question<look_up>> harmless;
   std::vector<testing::executor::question<book>> others;
@@ -129,7 +130,15 @@ TEST_CASE("without the rule that only what is harmless is sent again, orders are
 }
 
 TEST_CASE("without taking back what a silent node has, asks fail that need not") {
-  CHECK(is_needed(&detail::fault_switches::fail_over_from_silent, &totals::failed));
+  // A bypass would take them back first.
+  liveness_options liveness = loopback_liveness;
+  liveness.bypass_after = liveness.bypass_busy_after = 0ms;
+  CHECK(some_seed_fails_without(&detail::fault_switches::fail_over_from_silent,
+                                [&](std::uint64_t seed) {
+                                  if (play(seed, troubles::all, liveness).failed == 0) return false;
+                                  const planted_fault none{nullptr};
+                                  return play(seed, troubles::all, liveness).failed == 0;
+                                }));
 }
 
 TEST_CASE("a node that is restarted in order costs nobody an answer, whatever was asked" *

@@ -11,7 +11,7 @@ constexpr int sender = 7;
 struct kept_request {
   static constexpr std::string_view name = "test.kept_request";
   std::string id;
-  int polls = 0;  ///< before the answer; the actor goes on polling afterwards
+  int polls = 0;  ///< before the answer
   static constexpr auto key = &kept_request::id;
   using reply = receipt;
 };
@@ -32,7 +32,7 @@ class slot_keeper : public actor<kept_request, blocking_job> {
 
  private:
   void poll(int left, reply_slot<receipt> slot) {
-    if (left == 0) slot.answer(receipt{.node = node_});
+    if (left == 0) return slot.answer(receipt{.node = node_});
     ask(source_, slow_answer{}, 30s)
         .then([this, left, kept = std::move(slot)](const result<done>&) mutable {
           poll(left - 1, std::move(kept));
@@ -62,7 +62,80 @@ class cluster_with_keepers : public cluster_of_groups {
   ref<kept_request, blocking_job> keepers_;
 };
 
+/// Passes its count on to its successor.
+class traveller : public actor<job> {
+ public:
+  explicit traveller(const place& at)
+      : node_(at.node), marks_(detail::keyed_group::inherited_state(*cell_)) {}
+  receipt on(const job&) {
+    marks_ += 'x';
+    return {.node = node_, .count = static_cast<int>(marks_.size())};
+  }
+  void stopping(const exit_reason&) { cell_->leave_state(marks_); }
+
+ private:
+  const std::uint32_t node_;
+  std::string marks_;
+};
+
+class slow_stopper : public actor<> {
+ public:
+  task<> stopping(const exit_reason&) {
+    auto saving = pause(10s);
+    co_await saving;
+  }
+};
+
 }  // namespace
+
+TEST_CASE("a node that starts during another one's long stop reaches all groups at once") {
+  const auto add = [](testing::simulated_node& n, children& top) {
+    if (n.index() == 1) top.add<slow_stopper>({.id = "slow", .shutdown = 12s});
+  };
+  cluster_of_groups c{{.add = add}};
+  c.start();
+  c.run.shut_down(1);
+  c.run.shut_down(0);
+  c.run.advance(1s);
+  c.run.start(0);
+  c.run.advance(1s);
+  for (const kind of : all_kinds) CHECK(c.ask(0, of, {"x"}, 1s));
+  CHECK(c.run[1].running());
+}
+
+TEST_CASE("a group counts the keys that are too busy to move, and names three of them") {
+  cluster_of_groups c{{}};
+  c.start();
+  for (const std::string& key : c.keys_on(1, plain_keys, 5))
+    REQUIRE(c.ask(0, plain_keys, {.id = key, .then = habit::polls}));
+  c.drain(1);
+  c.run.advance(1s);
+  auto asked = c.run[1].run().begin_ask(
+      detail_ref::make<detail::group_ref>(detail_ref::get(c.refs[1][plain_keys])),
+      detail::get_group_state{});
+  c.run.advance(100ms);
+  const detail::group_state state = asked.take().value();
+  CHECK(state.staying == 5);
+  REQUIRE(state.staying_examples.size() == 3);
+  CHECK(state.staying_examples[0].ends_with("' is in a handler, or waits for a reply"));
+}
+
+TEST_CASE("a transfer takes a key's state to its successor") {
+  const auto add = [](children& top, const group_options& spec, const place& at) -> ref<job> {
+    return top.keyed<traveller>(spec, at);
+  };
+  cluster_of_groups c{{.has_only_plain_keys = true, .add_plain_group = add}};
+  c.start();
+  for (int round = 1; round <= 6; ++round) {
+    for (int key = 0; key < 30; ++key)
+      CHECK(c.ask(0, plain_keys, {std::to_string(key)}).value().count == round);
+    const auto node = static_cast<std::size_t>(1 + (round % 3));
+    c.run.shut_down(node);
+    REQUIRE(c.run.advance_until([&] { return !c.run[node].running(); }, 5s));
+    c.run.start(node);
+    c.run.advance(round * 50ms);
+  }
+}
 
 TEST_CASE("a moving key finishes its job and its `stopping` before its successor starts") {
   cluster_of_groups c{{.nodes = 5, .optional = {4}, .stopping = 500ms}};
@@ -79,28 +152,30 @@ TEST_CASE("a moving key finishes its job and its `stopping` before its successor
   const outcome& later = c.begin(0, plain_keys, {keys[0]});
   CHECK(c.ask(0, plain_keys, {keys[1]}, 100ms).value().node == 4);
   CHECK(c.await(long_job).value().node != 4);
-  CHECK(c.await(later).value().node == 4);
+  CHECK(c.await(later).value().node != 4);
+  c.run.advance(100ms);
+  CHECK(c.host_of(plain_keys, keys[0]) == 4);
   CHECK_FALSE(c.has_overlap(plain_keys));
 }
 
-TEST_CASE("a key that is never idle moves within 10 s") {
+TEST_CASE("a key that is never idle stays and serves, and moves when its node stops") {
   for (const habit then : {habit::polls, habit::polls_in_handler, habit::chats}) {
     CAPTURE(then);
     cluster_of_groups c{{}};
     c.start();
     const auto keys = c.keys_on(3, plain_keys, 6);
-    c.run.end(3, testing::crash::killed);
-    c.run.advance(1s);
     for (std::size_t i = 0; i < keys.size(); ++i)
       REQUIRE(c.ask(0, plain_keys, {.id = keys[i], .then = then, .partner = keys[i ^ 1U]}));
-    c.run.start(3);
-    c.run.advance(10s);
-    for (const std::string& key : keys) {
-      for (std::size_t from = 0; from < 4; ++from)
-        CHECK(c.ask(from, plain_keys, {key}, 100ms).value().node == 3);
-      CHECK(c.running(plain_keys, key) == 1);
-    }
+    c.drain(3);
+    c.run.advance(1min);
+    for (const std::string& key : keys)
+      for (std::size_t from = 0; from < 4; ++from) CHECK(c.ask(from, plain_keys, {key}, 5s));
     CHECK(c.failed_chats == 0);
+    CHECK(c.host_of(plain_keys, keys[0]) == 3);
+    c.run.shut_down(3);
+    REQUIRE(c.run.advance_until([&c] { return !c.run[3].running(); }, 25s));
+    for (const std::string& key : keys) CHECK(c.host_of(plain_keys, key) != 3);
+    CHECK_FALSE(c.has_overlap(plain_keys));
   }
 }
 
@@ -247,14 +322,12 @@ TEST_CASE("a sender that pauses during a hand-over reaches only the successor af
     if (stops) c.run.shut_down(1);
     else c.drain(1);
     c.run.advance(50ms);
-    const outcome& held = c.begin(0, plain_keys, {key});
-    c.run.advance(50ms);
     c.run.stall(0, 1500ms);
-    const receipt successor = c.ask(2, plain_keys, {key}).value();
-    if (!stops) c.drain(5 - successor.node);  // the third host
-    const result<receipt> reply = c.await(held);
-    REQUIRE(reply);
-    CHECK(reply->instance == successor.instance);
+    c.run.advance(1s);
+    CHECK(c.ask(2, plain_keys, {key}).value().node != 1);
+    c.run.advance(1s);
+    CHECK(c.host_of(plain_keys, key) != 1);
+    CHECK(c.handled(sender) == numbers_below(1));
     CHECK_FALSE(c.has_overlap(plain_keys));
   }
 }
@@ -303,14 +376,15 @@ TEST_CASE("a successor takes more waiting messages than its `capacity`") {
     const std::uint32_t host = c.host_of(of);
     c.send(0, of, {.id = "x", .takes_ms = 3'000});
     c.run.advance(10ms);
-    c.drain(host);
-    c.run.advance(100ms);
-    c.send(0, of, {.id = "x", .takes_ms = 1'000});
-    for (int first = 0; first < batches * batch; first += batch)
+    c.run.shut_down(host, 4s);
+    for (int first = 0; first < batches * batch; first += batch) {
+      // The first ones wait in the old actor's mailbox, and the others while it stops.
+      if (first == 5 * batch) c.run.advance(2500ms);
       c.run.run_on(0, [&](testing::simulated_node& n) {
         for (int i = first; i < first + batch; ++i)
           n.run().send(c.refs[0][of], job{"x", sender, i});
       });
+    }
     CHECK(c.ask(0, of, {"x"}));
     CHECK(c.handled(sender).size() == batches * batch);
     CHECK(std::ranges::is_sorted(c.handled(sender)));

@@ -84,10 +84,11 @@ class clerk : public actor<look_up, book, poison> {
 
 /// The first node has the ref only.
 struct office {
-  explicit office(std::uint64_t seed, std::vector<std::string> nodes = {"desk", "beta", "gamma"})
+  explicit office(std::uint64_t seed, std::vector<std::string> nodes = {"desk", "beta", "gamma"},
+                  liveness_options liveness = loopback_liveness)
       : run{{.seed = seed,
              .nodes = nodes,
-             .liveness = loopback_liveness,
+             .liveness = liveness,
              .on_start =
                  [this](testing::simulated_node& n) {
                    planted_fault::apply_to(n.system());

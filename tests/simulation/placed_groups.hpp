@@ -127,14 +127,7 @@ class cluster_of_groups {
     REQUIRE(run.advance_until([this] { return run.all_up(); }, 10s));
     run.advance(1500ms);
   }
-  void drain(std::size_t node, bool on = true) {
-    using leave = group_hosts::leave_all;
-    run.note(run[node].name() + (on ? " is drained" : " is undrained"));
-    run.run_on(node, [on](testing::simulated_node& n) {
-      const auto registry = detail::spawned(n.system(), "coppice.groups");
-      n.run().send(detail_ref::make<ref<leave>>(registry.get()), leave{on});
-    });
-  }
+  void drain(std::size_t node, bool on = true) { on ? run.drain(node) : run.undrain(node); }
   void cut(std::size_t a, std::size_t b) {
     run.cut(a, b);
     run.cut(b, a);

@@ -155,7 +155,9 @@ TEST_CASE("a move to a better rank, or from a drained one, finishes the accepted
       c.run.advance(2s);
       for (int k = 0; k < keys; ++k) later.push_back(&c.begin(3, of, {std::to_string(k)}));
       for (const outcome* each : accepted) CHECK(c.await(*each).value().node == from);
-      for (const outcome* each : later) CHECK(c.await(*each).value().node == to);
+      for (const outcome* each : later) CHECK(c.await(*each));
+      c.run.advance(500ms);
+      for (int k = 0; k < keys; ++k) CHECK(c.host_of(of, std::to_string(k)) == to);
     };
     move_under_load(2, 1, [&] { c.run.start(1); });
     move_under_load(1, 2, [&] { c.drain(1); });
@@ -298,10 +300,14 @@ TEST_CASE(
   CHECK(hosts(c) == nodes{1});
 }
 
-TEST_CASE("a node that cannot start a singleton gives way to any rank, until it restarts") {
+TEST_CASE("a node that cannot start a singleton gives way to any rank, and tries only once more") {
   cluster_of_groups c{three_tiers()};
   c.broken = {1, 2};
   c.start();
+  c.run.advance(2min);
+  const std::size_t instances = c.instances.size();
+  c.run.advance(10min);
+  CHECK(c.instances.size() == instances);
   for (const kind of : {plain_singleton, durable_singleton}) {
     CHECK(c.host_of(of) == 3);
     CHECK(view_of(c, 2, group_ids.at(of)).has_given_up);
@@ -314,7 +320,7 @@ TEST_CASE("a node that cannot start a singleton gives way to any rank, until it 
   c.run.shut_down(1);
   c.run.advance(2s);
   c.run.start(1);
-  c.run.advance(3s);
+  c.run.advance(10s);
   CHECK(hosts(c) == nodes{1});
 }
 

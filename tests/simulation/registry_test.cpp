@@ -340,7 +340,7 @@ TEST_CASE("a compound key takes a value for each field") {
   seats = {};
 }
 
-TEST_CASE("a durable actor is listed and follows while it is active") {
+TEST_CASE("a durable actor is listed and follows, and is not passivated meanwhile") {
   registry_site s{{}, true};
   std::array<ref<visit>, 3> accounts;
   s.more = [&](children& top, site_refs& own, std::size_t node) {
@@ -357,11 +357,8 @@ TEST_CASE("a durable actor is listed and follows while it is active") {
   s.ask(0, accounts[0], visit{"ada"}).value();
   s.run.advance(100ms);
   CHECK(s.hall(2).size() == 1);
-  for (int i = 0; i < 45; ++i) {  // notices do not delay its passivation
-    s.enter(1, "bo" + std::to_string(i), "attic");
-    s.run.advance(1s);
-  }
-  CHECK(s.hall(2).empty());
+  s.run.advance(45s);
+  CHECK(s.hall(2).size() == 1);
   accounts = {};
 }
 

@@ -201,7 +201,7 @@ struct owners : three_trees<ref<chore, locate>> {
   millis move() {
     const auto begin = run.now();
     const detail::actor_counts& counts = detail::core_of(run[host].system()).totals;
-    send(host, registry<group_hosts::leave_all>(host), group_hosts::leave_all{true});
+    run.drain(host);
     run.advance_until([&counts] { return counts.actors() == 0; }, 10min);
     return std::chrono::duration_cast<millis>(run.now() - begin);
   }

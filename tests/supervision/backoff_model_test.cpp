@@ -339,7 +339,7 @@ class world {
 
 TEST_CASE("without a backoff each action is, to the byte, what it was before there was one") {
   // Of the release before it. Whoever changes a rule for all children changes this number.
-  constexpr std::uint64_t released = 6'091'782'624'221'067'002;
+  constexpr std::uint64_t released = 11'840'135'890'413'660'960U;
   std::uint64_t all = 0;
   for (std::uint32_t seed = 1; seed <= 4'900; ++seed) {
     CAPTURE(seed);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The manual's advice for messages that an actor sends while its tree stops.
+// Messages that an actor sends while its tree stops.
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/testing/executor.hpp>
 #include <coppice/supervision/supervised_tree.hpp>
@@ -30,37 +30,27 @@ class slow_journal : public coppice::actor<entry> {
 
 class author : public coppice::actor<> {
  public:
-  author(coppice::ref<entry> journal, std::chrono::milliseconds patience)
-      : journal_(std::move(journal)), patience_(patience) {}
+  explicit author(coppice::ref<entry> journal) : journal_(std::move(journal)) {}
 
-  coppice::task<> stopping(const coppice::exit_reason&) {
+  void stopping(const coppice::exit_reason&) {
     for (int i = 0; i < 100; ++i) send(journal_, entry{});
-    auto handling = room(journal_, patience_);
-    const auto handled = co_await handling;
   }
 
  private:
   coppice::ref<entry> journal_;
-  std::chrono::milliseconds patience_;
 };
 
-int entries_handled(std::chrono::milliseconds patience) {
+}  // namespace
+
+TEST_CASE("an earlier sibling handles the messages of a stopping actor") {
   int count = 0;
   coppice::testing::executor run;
   coppice::supervised_tree tree{run.system(), "top", [&](coppice::children& top) {
-                                  top.add<author>(
-                                      "author", top.add<slow_journal>("journal", &count), patience);
+                                  top.add<author>("author",
+                                                  top.add<slow_journal>("journal", &count));
                                 }};
   run.run_until_idle();
   tree.request_stop();
   run.advance(10s);
-  return count;
-}
-
-}  // namespace
-
-TEST_CASE(
-    "an earlier sibling handles the messages of a stopping actor only while that awaits room") {
-  CHECK(entries_handled(1ms) < 10);
-  CHECK(entries_handled(3s) == 100);
+  CHECK(count == 100);
 }

@@ -11,8 +11,8 @@ TEST_CASE("a key's requests wait until the group has all that were returned") {
   const auto by_key = std::make_shared<pending_asks_by_key>();
   pending_ask first{by_key, "ann", 1, "alpha"}, second{by_key, "ann", 2, "alpha"};
   const pending_ask later{by_key, "ann", 3, "alpha"};
-  first.goes_to(1, 10);
-  second.goes_to(1, 11);
+  first.goes_to(1, 10, 0);
+  second.goes_to(1, 11, 0);
   first.comes_back(request_stage::waiting, coppice::errc::moved);
   second.comes_back(request_stage::waiting, coppice::errc::moved);
   first.is_with_group();

@@ -24,7 +24,6 @@ placement_view established_hosts(std::initializer_list<std::uint32_t> ranks) {
                             .epoch = 1,
                             .has_role = true,
                             .rank = rank,
-                            .declared_rank = rank,
                             .state = {.is_established = true}});
   }
   return view;
@@ -119,7 +118,7 @@ TEST_CASE("a new host is on probation only if it is better than all established 
   CHECK_FALSE(is_on_probation(established_hosts({0})));
   placement_view view = established_hosts({0, 1});
   SUBCASE("the other is drained") { view.members[1].is_drained = true; }
-  SUBCASE("the other cannot start the singleton") { ++view.members[1].rank; }
+  SUBCASE("the other cannot start the singleton") { ++view.members[1].state.turn; }
   CHECK_FALSE(is_on_probation(view));
 }
 

@@ -58,10 +58,10 @@ TEST_CASE("another child that exhausts the singleton is no failure of its tree")
   }
 }
 
-TEST_CASE("after a tree has failed, messages wait for the node's next attempt to succeed") {
+TEST_CASE("messages wait from each attempt on, until its start has succeeded") {
   singleton_progress p;
   p.on_attempt(0);
-  CHECK_FALSE(p.expects_move(0));
+  CHECK(p.expects_move(0));
   p.on_subtree(tree, stage::awaited, false, 0);
   p.on_subtree(tree, stage::failed, false, 0);
   p.on_left();

@@ -91,19 +91,6 @@ TEST_CASE(
   CHECK_FALSE(c.sent.is_sent_on());
 }
 
-TEST_CASE("an offer to the old actor of a moving key is marked in a tenth field") {
-  carrier c{{.from = "alpha", .number = 3, .oldest = 2, .after = 1, .is_offer = true}};
-  request_node<look> x{look{"a"}};
-  x.from(&c);
-  const auto sent = route_of(x);
-  CHECK(sent == bytes({0x9a, 3, 2, 1, 0xa0, 0, 0xa0, 0xc2, 0, 0x90, 0xc3}));
-  reader from{sent, 1'000};
-  coppice::wire::route found;
-  REQUIRE(get_route(from, true, found));
-  CHECK(found.mark.is_offer);
-  CHECK(found.timeout == 0);
-}
-
 TEST_CASE("a delivery appends its timeout and progress, and a newer event its schema") {
   coppice::testing::executor run;
   carrier c{{.from = {}, .lane = "q/7", .event = 20}};

@@ -25,7 +25,7 @@ spec:  # the autoscaler sets `replicas`; set it here if you remove the autoscale
   template:
     metadata: {labels: {app: shop}}
     spec:
-      terminationGracePeriodSeconds: 40  # preStop, and then the node's stop deadline of 25 s
+      terminationGracePeriodSeconds: 40  # preStop, cluster.stop_deadline_ms (25 s), and 10 s
       securityContext: {runAsNonRoot: true, fsGroup: 10000, seccompProfile: {type: RuntimeDefault}}
       topologySpreadConstraints:
         - maxSkew: 1

@@ -37,6 +37,7 @@ class own_entries final : public attachment {
   }
 
   bool is_passive() const noexcept override { return true; }
+  bool is_in_use() const noexcept override { return !entries_.empty() || !followed_.empty(); }
 
   result<void> add(entry_list& in, keyed_value added);
   void remove(entry_list& in, const std::string& key) {

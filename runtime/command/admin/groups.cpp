@@ -110,6 +110,11 @@ result<node_groups> read_groups(std::string_view text) {
       if (fields.contains("rank")) row.rank = as_number(fields.at("rank"));
       row.is_on_probation = fields.contains("on_probation");
       row.has_given_up = fields.contains("start_failed");
+      if (fields.contains("staying")) {
+        row.staying = as_number(fields.at("staying"));
+        for (const auto& each : fields.at("staying_examples").as_array())
+          row.staying_examples.push_back(as_text(each));
+      }
       if (const auto* last = g.as_object().if_contains("last_failover")) {
         row.last_asks = as_number(last->at("asks"));
         row.last_slowest =
@@ -127,6 +132,18 @@ result<node_groups> read_groups(std::string_view text) {
   } catch (const std::exception& e) {
     return error{errc::failed, std::string{"the response is not from a Coppice node: "} + e.what()};
   }
+}
+
+std::vector<std::string> staying_keys(const node_groups& node) {
+  std::vector<std::string> lines;
+  for (const http::group_row& g : node.report.groups) {
+    if (g.staying == 0) continue;
+    std::string& line = lines.emplace_back(
+        std::to_string(g.staying) + (g.staying == 1 ? " actor of " : " actors of ") + g.path +
+        (g.staying == 1 ? " stays until it is idle" : " stay until they are idle"));
+    for (const std::string& each : g.staying_examples) line += "; " + each;
+  }
+  return lines;
 }
 
 std::string groups_table(const std::vector<node_groups>& nodes) {
@@ -150,6 +167,7 @@ std::string groups_table(const std::vector<node_groups>& nodes) {
                        std::to_string(g.waiting), others_text(g)});
       if (!ranked.empty()) cells.back().push_back(ranked.contains(g.path) ? rank_text(g) : "-");
     }
+    for (const std::string& line : staying_keys(n)) below += n.name + ": " + line + '\n';
     below += failovers(n);
   }
   if (cells.size() == 1)

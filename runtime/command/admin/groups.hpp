@@ -19,6 +19,8 @@ struct node_groups {
 
 /// Parses the response of /api/groups. Fails if it is malformed.
 result<node_groups> read_groups(std::string_view json);
+/// One line for each group whose actors are too busy to leave the node.
+std::vector<std::string> staying_keys(const node_groups& node);
 /// Formats the reports as a table.
 std::string groups_table(const std::vector<node_groups>& nodes);
 

@@ -15,7 +15,7 @@ namespace {
 std::string revert_node(up_client& up, const node_row& before) {
   const process_state replaced = up.process_of(before.name);
   if (!up.pin_build(before.name, true)) return "the request did not reach `coppice up`";
-  const auto until = std::chrono::steady_clock::now() + rolling_options{}.deadline;
+  const auto until = std::chrono::steady_clock::now() + up.restart_deadline();
   std::string missing = "it has not been started";
   while (std::chrono::steady_clock::now() < until) {
     std::this_thread::sleep_for(std::chrono::milliseconds{100});

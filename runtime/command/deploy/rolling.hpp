@@ -18,7 +18,7 @@ namespace coppice::command {
 struct rolling_options {
   /// How long to wait for a healthy cluster before each task.
   std::chrono::milliseconds timeout{10'000};
-  /// How long one task may take. It covers the node's stop deadline and a slow start.
+  /// How long one task may take. It covers the default stop deadline and a slow start.
   std::chrono::milliseconds deadline{120'000};
 };
 

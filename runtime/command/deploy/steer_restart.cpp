@@ -234,7 +234,7 @@ void restart_command::admit_held_node(const std::vector<node_row>& rows) const {
 int restart_command::run(const build_check& check, const restart_request& request) {
   node_watch watcher{config_, up_, request.watch, check.unreadable_groups()};
   using kind = rolling::step::kind;
-  rolling steps{tasks_};
+  rolling steps{tasks_, {.deadline = up_.restart_deadline()}};
   // A second Ctrl-C ends this command as usual; the current node then restarts unobserved.
   const stop_signals signals{SIGINT};
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds{100})) {

@@ -43,6 +43,12 @@ constexpr key cluster_keys[] = {
      .what = "If true, an admin can make a node ignore its peers for a while, as `coppice chaos` "
              "does for the fault `cut`. `coppice status` shows a warning.",
      .why = "A production cluster should not offer a way to partition it."},
+    {.name = "stop_deadline_ms",
+     .field = bind<&cluster_config::cluster, &cluster_identity::stop_deadline>(),
+     .what = "The time limit for a node's graceful stop. Running jobs of queues get five sixths of "
+             "it. `coppice up`, systemd and the Helm chart wait longer before they kill the node.",
+     .why = "The default fits into the 30 s that Kubernetes gives a container by default.",
+     .range = {second, day}},
 };
 
 }  // namespace

@@ -84,6 +84,7 @@ function group(cluster, path, rows) {
           ['In flight', row => number(row.in_hand), 'number'],
           ['Forwarded', row => number(row.elsewhere), 'number'],
           ['Waiting', row => number(row.waiting), 'number'],
+          ...(rows.some(row => row.staying) ? [['Staying', row => number(row.staying ?? 0), 'number']] : []),
           ['Resent', row => number(row.sent_again), 'number'],
           ['Routes to', peers],
           ['Last failover', lastFailover],

@@ -34,6 +34,10 @@ response report_groups(node_view& node) {
     if (g.rank > 0) row["rank"] = g.rank;
     if (g.is_on_probation) row["on_probation"] = true;
     if (g.has_given_up) row["start_failed"] = true;
+    if (g.staying > 0) {
+      row["staying"] = g.staying;
+      row["staying_examples"] = json::value_from(g.staying_examples);
+    }
     all.push_back(std::move(row));
   }
   json::object body{{"node", node.status().name},

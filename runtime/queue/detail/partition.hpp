@@ -104,6 +104,7 @@ class partition final : private persister::commit_hook {
  private:
   struct pending_delivery;
   class commit_end;
+  class move_check;
   class expired_page;
   class shard_adoption;
   class shard_watch;
@@ -118,6 +119,8 @@ class partition final : private persister::commit_hook {
   };
 
   void before_commit() override;
+  bool is_moving() const noexcept;
+  void withdraw_deliveries();
   result<done> admit(std::uint32_t key, std::optional<stored_schema> other, std::string_view body);
   /// Whether too many bytes wait for the next commit.
   bool is_congested() const noexcept;

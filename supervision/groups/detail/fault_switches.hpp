@@ -9,6 +9,11 @@ struct fault_switches {
   bool retry_only_idempotent = true;  ///< a request that may have been executed is not resent
   bool fail_over_from_silent = true;  ///< a silent node's requests go elsewhere at once
   bool keep_unready_hosts = true;  ///< a node that is not ready keeps its plain keys and singletons
+  // Hand-overs:
+  bool wait_until_idle = true;  ///< an actor that need not go moves only when it is idle
+  bool confirm_holds = true;  ///< a transfer waits until all senders hold the key's messages
+  bool keep_placeholders = true;  ///< a returned request keeps its place among one-way messages
+  bool transfer_messages = true;  ///< what an actor has not begun goes to its successor
   // Durable actors whose keys several nodes may serve:
   bool one_place_at_a_time = true;  ///< a key's requests are all at one node, and so keep order
   bool deduplicate_requests = true;  ///< a repeated request gets its stored reply

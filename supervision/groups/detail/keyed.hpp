@@ -14,11 +14,14 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <mutex>
+#include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
 #include <type_traits>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -28,7 +31,10 @@
 /// event for its key, and passivated after it has been idle for a while.
 namespace coppice::detail {
 
+class key_buffer;
 class keyed_group;
+struct leftover;
+struct moving_item;
 
 /// An event that can be routed to an actor `T` of a group, by the event's key or by `T::key_for`.
 template <class T, class E>
@@ -69,8 +75,8 @@ struct single_ref_to<ref<Made...>, E, Es...>
 template <class... Es>
 using single_ref_of = typename single_ref_to<ref<>, bare_t<Es>...>::type;
 
-/// Sent by the group to itself when an actor has ended: either events arrived while it was being
-/// passivated, or it is always-on and exited. An empty key means that the group has started.
+/// Sent by the group to itself when an always-on actor has exited. An empty key means that the
+/// group has started.
 struct reopen {
   using runtime_only = void;
   std::string key;
@@ -80,7 +86,8 @@ struct reopen {
 template <template <class...> class List>
 struct with_reopen {
   template <class... Es>
-  using type = List<Es..., reopen, group_peers, interleaved<get_group_state>>;
+  using type = List<Es..., reopen, group_peers, interleaved<get_group_state>, placement_check,
+                    transfer_page>;
 };
 
 /// Specialised by the queue module.
@@ -124,13 +131,17 @@ class keyed_group : public supervisor {
   using waker = void (*)(cell& actor);
 
   /// `durable`: the actors remember which requests they executed, even if their node fails.
-  keyed_group(const keyed_setup& setup, bool durable, maker make, waker wake);
+  /// `timers`: for the events of a durable class, whose timers move with their key.
+  keyed_group(const keyed_setup& setup, bool durable, maker make, waker wake,
+              std::span<const moving_codec> timers = {});
   ~keyed_group();
 
   using supervisor::on;
   void on(const reopen& r);
   done on(group_peers&& elsewhere);
   group_state on(const get_group_state&);
+  host_report on(const placement_check& check);
+  result<done> on(const transfer_page& page);
   void child_report(control_node& report);
 
   /// Routes an event. `sent_on`: the group on another node has forwarded it.
@@ -142,6 +153,9 @@ class keyed_group : public supervisor {
   /// delivery from another queue always gets the same key, whose actor can then deduplicate it.
   /// Other events avoid the actors on a stalled shard.
   std::string any_key(const call_mark* mark);
+  /// For the constructor of an actor of a keyed group: what its predecessor has passed to
+  /// `cell::leave_state`, or the empty text. Only the first call gets it.
+  static std::string inherited_state(const cell& actor);
 
  protected:
   void start_keyed(const std::string& key, const actor_type& type, factory_ref made_by);
@@ -149,18 +163,19 @@ class keyed_group : public supervisor {
  private:
   class router;
   friend class router;
-  class departures;
+  class key_moves;
   struct entry {
     const std::string* key = nullptr;
     cell_ptr actor;
     child_index index = no_child;
     tick asked_at = 0;  ///< or when a search last found it busy
-    tick used_at = 0;  ///< when it last got a message
-    tick replies_due = 0;  ///< the latest deadline of the requests that it was given
-    bool leaving = false;  ///< it is being passivated
+    /// The `cell::uses` that the group knows of. Any others came from elsewhere, such as a channel.
+    std::uint64_t uses = 0;
+    /// The part of its mailbox that a buffer has caused, and that no limit counts.
+    std::uint32_t backlog = 0;
+    bool leaving = false;  ///< it is being passivated, or moves
+    bool is_paused = false;  ///< see `hand_over`
     bool has_had_events = false;  ///< one-way messages
-    std::uint32_t buffered_kib = 0;
-    std::vector<node*> buffered;  ///< events that arrived during passivation
     std::list<entry*>::iterator place;  ///< in `by_age_`
     /// For each node, the id of the last request that it forwarded.
     std::vector<std::pair<std::string, std::uint64_t>> arrived;
@@ -169,24 +184,19 @@ class keyed_group : public supervisor {
     keyed_group* owner = nullptr;
   };
 
+  bool is_valid_key(const std::string& key) const noexcept;
   void serve(std::string&& key, node* x);
-  entry* find_or_make(std::string&& key);
-  void give(entry& to, node* x) const;
+  entry* find_or_make(std::string&& key, bool ignores_capacity = false);
+  void give(entry& to, node* x, bool was_held) const;
   void remake(entry& e);
   bool supervises(const entry& e) const { return child_at(e.index) == e.actor.get(); }
   void refuse(node* x, errc code, std::string why, std::uint8_t kind = 0) const;
   static bool arrives_in_order(entry& e, const call_mark& which);
-  void buffer(entry& e, node* x) const;
-  std::vector<node*> take_buffered(entry& e) const;
-  bool is_idle(const entry& e) const;
   bool is_itself_idle(const entry& e) const;
-  bool may_evict(const entry& e) const;
-  bool keeps_postponed(const entry& e) const;
-  bool has_dependents(const entry& e) const;
-  bool has_background_work(const entry& e) const;
+  bool may_passivate(const entry& e, bool is_full = false) const;
   static bool has_ended(const entry& e);
   void forget(entry& e);
-  bool passivate_oldest(bool spares_timers = false);
+  bool passivate_oldest(bool is_full = false);
   bool has_memory_for(const std::string& key, const node& x);
   bool is_stalled(const std::string& key) const;
   bool admit_stalled(const std::string& key);
@@ -199,12 +209,31 @@ class keyed_group : public supervisor {
   bool start_if_served(std::string key);
   void send_reopen(std::string key);
   void leave(entry& e);
+  void on_left(entry& e, leftover* left);
+
+  // What waits for a key's actor: keyed_buffers.cpp.
+  bool holds_messages(const entry& e) const;
+  bool hold(entry& e, node* x);
+  key_buffer* find_buffer(const std::string& key) const;
+  key_buffer& buffer_of(const std::string& key);
+  std::list<moving_item> take_buffer(const std::string& key);
+  void receive(const std::string& key, moving_item x);
+  void flush(const std::string& key);
+  void expire_placeholders();
+  moving_codec timer_codec(std::string_view event) const;
 
   const keyed_limits limits_;
   const bool has_shards_;
   const maker make_;
   const waker wake_;  ///< null: no actor is always-on
+  const std::span<const moving_codec> timer_codecs_;
+  std::span<const event_type* const> actor_events_;  ///< known from the first actor on
   std::unordered_map<std::string, entry> all_;
+  std::unordered_map<const cell*, entry*> leaving_;  ///< those whose `leftover` is due
+  std::unordered_map<std::string, std::unique_ptr<key_buffer>> buffers_;
+  std::unordered_set<std::string> blocked_;  ///< the keys whose buffers begin with a placeholder
+  std::mutex states_mutex_;
+  std::unordered_map<std::string, std::string> states_;  ///< by the id of the successor
   std::list<entry*> by_age_;  ///< the longest idle first
   std::vector<entry*> by_index_;
   entry* made_ = nullptr;  ///< the entry whose actor is being created
@@ -226,6 +255,14 @@ template <class Group>
   requires std::is_base_of_v<keyed_group, Group>
 inline constexpr dispatch_function dispatch_of<Group> = &dispatch_as_keyed_group<Group>;
 
+template <class T>
+constexpr std::span<const moving_codec> timer_codecs_of() {
+  if constexpr (
+      requires { typename T::durable_turns; } && !requires { T::always; })
+    return T::template events<timer_codecs>::all;
+  else return {};
+}
+
 /// A keyed group that knows its actor class and the constructor arguments.
 template <class T, class... As>
 class keyed_group_of final : public keyed_group {
@@ -236,7 +273,7 @@ class keyed_group_of final : public keyed_group {
 
   keyed_group_of(const keyed_setup& setup, argument_list<As...> arguments)
       : keyed_group(
-            setup, requires { typename T::durable_turns; }, &make, wake()),
+            setup, requires { typename T::durable_turns; }, &make, wake(), timer_codecs_of<T>()),
         arguments_(std::move(arguments)) {}
 
  private:

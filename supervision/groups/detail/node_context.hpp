@@ -13,7 +13,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <limits>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -35,6 +34,7 @@ class drain_board;
 class durable_registry;
 class entry_lists;
 class group_declarations;
+class group_directory;
 class local_cluster;
 class mode_registry;
 class origin_registry;
@@ -72,10 +72,6 @@ class node_context final : public core::extension {
   void note_child(const actor_type& type);
   /// The events of those children that can come from other nodes.
   std::vector<const event_type*> named_events();
-  /// A child other than a supervisor has this `shutdown` time.
-  void note_shutdown(tick ms) noexcept;
-  /// The node has `ms` left to stop its tree. Sets `finishing_until`.
-  void limit_finishing(tick now, tick ms) noexcept;
   /// One of the registries below, which is created at first use.
   template <class Registry>
   Registry& get_or_create(std::shared_ptr<Registry>& slot) {
@@ -106,13 +102,10 @@ class node_context final : public core::extension {
   serving_builds builds;
   shard_stalls stalls;
   reachable_nodes reachable;
-  /// When a group first delayed its stop to finish its messages. Later groups share that time.
-  std::atomic<tick> finishing_since{0};
-  /// On a stopping node, singletons and replicas finish their mailboxes only until this time.
-  std::atomic<tick> finishing_until{std::numeric_limits<tick>::max()};
-  /// On a stopping node, departing actors get no requests after this time. Zero: it is not
+  /// On a stopping node, the time at which the groups' busy actors have to go. Zero: it is not
   /// stopping.
-  std::atomic<tick> late_requests_until{0};
+  std::atomic<tick> must_leave_at{0};
+  std::atomic<tick> must_end_at{0};  ///< see `stop_sequence::last_kill`
   /// The singletons that a drain is handing over. Plain keys stop after them.
   std::atomic<std::uint32_t> departing_singletons{0};
   /// A durable actor has lost several version conflicts. `/coppice.groups` resets this.
@@ -129,7 +122,6 @@ class node_context final : public core::extension {
   std::unordered_map<const type_id*, field_name_check> name_checks_;
   std::atomic<const actor_type*> last_child_{nullptr};
   std::vector<const event_type*> named_events_;
-  std::atomic<tick> longest_shutdown_ms_{0};
 
  public:
   // Last, because destroying the addresses in them may use the members above.
@@ -145,6 +137,7 @@ class node_context final : public core::extension {
   std::shared_ptr<channel_registry> channels;
   std::shared_ptr<buffer_budget> buffers;
   std::shared_ptr<group_declarations> declarations;
+  std::shared_ptr<group_directory> groups;
   std::shared_ptr<entry_lists> entries;
   std::shared_ptr<local_cluster> cluster;
 };

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/supervision/detail/supervisor.hpp>
+#include <coppice/supervision/groups/detail/hand_over_events.hpp>
 
 #include <array>
 #include <chrono>
@@ -68,6 +68,8 @@ struct group_state {
   std::uint64_t sent_again = 0;  ///< requests retried after a node was lost
   std::optional<std::uint32_t> wanted{};  ///< replicas that the load needs; see `max_in_flight`
   bool is_singleton = false;
+  std::uint32_t staying = 0;  ///< keys that another node owns, and that have not left yet
+  std::vector<std::string> staying_examples{};  ///< such as "'k7' owes a reply"
 };
 struct get_group_state {
   static constexpr auto priority = never_shed;
@@ -90,11 +92,6 @@ struct group_resized {
   group_ref who;
   std::uint32_t copies;
 };
-/// The outcome of an attempt to start a singleton on this node.
-struct singleton_start {
-  group_ref who;
-  bool failed;
-};
 /// Sent on a drained node once the group has no requests from other nodes in flight.
 struct group_emptied {
   group_ref who;
@@ -103,7 +100,8 @@ struct group_emptied {
 template <template <class...> class List>
 struct with_more {
   template <class... Es>
-  using type = List<Es..., group_peers, interleaved<get_group_state>>;
+  using type =
+      List<Es..., group_peers, interleaved<get_group_state>, placement_check, transfer_page>;
 };
 
 using replica_maker = std::function<child_maker()>;
@@ -124,6 +122,8 @@ class group final : public supervisor {
   void on(start_child_call call, reply_slot<child_address> slot);
   done on(group_peers&& elsewhere);
   group_state on(const get_group_state&);
+  host_report on(const placement_check& check);
+  result<done> on(const transfer_page& page);
   void child_report(control_node& report);
 
   /// Routes an event to the replicas.

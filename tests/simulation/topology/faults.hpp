@@ -137,9 +137,7 @@ class fault_injector {
 
   void set_drained(std::size_t node, bool drained) {
     run_.go_on(node);
-    run_.run_on(node, [drained](testing::simulated_node& n) {
-      cluster_shell_access::of(n.cluster()).hosts().drain(drained);
-    });
+    drained ? run_.drain(node) : run_.undrain(node);
   }
 
   void restart(std::size_t node, milliseconds downtime) {

@@ -36,6 +36,9 @@ clusterDomain: cluster.local
 # Further keys of the cluster file, by section. For example:
 #   config: {log: {format: json}, node: {roles: [courier]}, queue: [{name: hooks, url: "amqp://mq"}]}
 config: {}
+# How long a terminating pod keeps serving before its node gets SIGTERM. The pod's grace period is
+# the sum of this time, `config.cluster.stop_deadline_ms` (by default 25 s) and 10 s.
+preStopSeconds: 5
 
 # The Service for clients. The program must listen on 0.0.0.0 at `targetPort`.
 service:

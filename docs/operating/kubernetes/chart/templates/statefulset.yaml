@@ -31,7 +31,9 @@ spec:
         {{- include "coppice.clusterFileAnnotation" . | nindent 8 }}
     spec:
       {{- include "coppice.pod" (list . "-store") | nindent 6 }}
-      terminationGracePeriodSeconds: 40  # preStop, and then the node's stop deadline of 25 s
+      {{- $deadline := dig "cluster" "stop_deadline_ms" nil (default dict .Values.config) | default 25000 }}
+      # preStop, the node's stop deadline, and 10 s for the node to name stuck actors and exit.
+      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds (div (add $deadline 999) 1000) 10 }}
       affinity:
         {{- $affinity := default dict .Values.affinity }}
         {{- $apart := default dict $affinity.podAntiAffinity }}
@@ -87,7 +89,7 @@ spec:
           lifecycle:
             preStop:  # until the Service stops sending requests
               {{- if semverCompare ">=1.30-0" .Capabilities.KubeVersion.Version }}
-              sleep: {seconds: 5}
+              sleep: {seconds: {{ .Values.preStopSeconds }}}
               {{- else }}
-              exec: {command: [sleep, "5"]}
+              exec: {command: [sleep, {{ quote .Values.preStopSeconds }}]}
               {{- end }}

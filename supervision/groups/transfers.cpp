@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/supervision/groups/transfers_private.hpp>
+
+#include <coppice/actors/detail/bounded_reader.hpp>
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/lazy_envelope_private.hpp>
+#include <coppice/actors/detail/shape_versions_private.hpp>
+
+#include <algorithm>
+#include <utility>
+
+namespace coppice::detail {
+
+namespace {
+
+/// The bytes of a ref mean something only to a session, so a page lists its refs by themselves.
+class ref_table final : public ref_port {
+ public:
+  explicit ref_table(std::vector<ref<>> all) : refs(std::move(all)) {}
+
+  void write(writer& to, cell* target) override {
+    to.unsigned_integer(refs.size());
+    refs.push_back(detail_ref::make<ref<>>(target));
+  }
+  cell_ptr read(reader& from) override {
+    std::uint64_t index = 0;
+    if (from.unsigned_integer(index) && index < refs.size())
+      return cell_ptr{detail_ref::get(refs[index])};
+    from.fail("a ref is not in the page's list");
+    return {};
+  }
+
+  std::vector<ref<>> refs;
+};
+
+bool is_request(const moving_item& x) noexcept {
+  return x.message && x.message->type->kind == node_kind::request;
+}
+
+}  // namespace
+
+/// A channel's events are shared with its other members, and end with the membership.
+bool can_travel(const node& x) noexcept {
+  return x.type->event->wire && !is_lazy(x) && !x.type->copy;
+}
+
+moving_codec codec_of(const event_type& event) noexcept {
+  if (!event.wire) return {};
+  return {&event, event.wire->shape, event.wire->encode, event.wire->decode_event};
+}
+
+void drop_items(const moving_items& all, const cell& group, dead_letter_reason why) noexcept {
+  for (const moving_item& x : all) {
+    if (is_request(x))
+      answer_failed(static_cast<request*>(x.message), errc::moved,
+                    make_cause("the key has moved to another node", group.path()));
+    else if (x.message) discard(x.message, why, group);
+  }
+}
+
+std::optional<moving_item> unpack(const transfer_item& x, const transfer_page& page,
+                                  const moving_codec& codec, cell& group) {
+  const tick ms = std::clamp<tick>(x.ms, -longest_wait.count(), longest_wait.count());
+  moving_item made{x.kind, nullptr, x.name, group.now() + ms, x.number};
+  if (x.kind != moved_kind::message && x.kind != moved_kind::timer) return made;
+  if (codec.event && !cannot_read(codec.shape(), x.shape, true)) {
+    const trace_scope scope{
+        group.home().traces->resume(unpack_context(x.trace), span_kind::server)};
+    ref_table table{x.shape.contains('r') ? page.refs : std::vector<ref<>>{}};
+    reader from = bounded_reader(x.fields, &table);
+    made.message = codec.decode(from);
+  }
+  if (made.message) return made;
+  group.home().dead(
+      dead_letter_reason::unknown_event, codec.event, &group,
+      "the build of its previous node has written it in a form that this one cannot read");
+  return std::nullopt;
+}
+
+transfers::~transfers() {
+  for (auto& [node, to] : routes_)
+    for (auto& [key, items] : to.sent) drop_items(items, group_, dead_letter_reason::unconfirmed);
+  for (auto& [key, items] : all_) drop_items(items, group_, dead_letter_reason::stopped);
+}
+
+void transfers::add(const std::string& key, moving_items all) {
+  require(all_.emplace(key, std::move(all)).second, "a key has two transfers");
+  unrouted_.push_back(key);
+}
+
+void transfers::give_up(const std::string& key) {
+  if (const auto found = all_.find(key); found != all_.end())
+    drop_items(std::exchange(found->second, {}), group_, dead_letter_reason::stopped);
+}
+
+void transfers::advance() {
+  for (std::string& key : std::exchange(unrouted_, {})) assign(std::move(key));
+  for (auto& [node, to] : routes_) send_page(to);
+}
+
+void transfers::assign(std::string key) {
+  const auto found = all_.find(key);
+  const std::optional<std::uint32_t> to =
+      found->second.empty() ? placement::here : owner_.destination_of(key);
+  if (!to) return unrouted_.push_back(std::move(key));
+  if (*to != placement::here) {
+    route& there = routes_[*to];
+    there.of = this;
+    there.node = *to;
+    return there.keys.push_back(std::move(key));
+  }
+  moving_items rest = std::move(all_.extract(found).mapped());
+  if (!rest.empty()) owner_.take_back(key, std::move(rest));
+  owner_.on_transferred(key);
+}
+
+void transfers::send_page(route& to) {
+  if (!to.sent.empty()) return;
+  transfer_page page;
+  for (std::size_t bytes = 0; !to.keys.empty() && bytes < page_bytes_;) {
+    moving_items& items = all_.at(to.keys.front());
+    if (items.empty() || owner_.destination_of(to.keys.front()) != to.node) {
+      unrouted_.push_back(std::move(to.keys.front()));
+    } else {
+      auto& [key, sent] = to.sent.emplace_back(std::move(to.keys.front()), moving_items{});
+      bytes += pack(key, items, sent, page, page_bytes_ - bytes);
+    }
+    to.keys.pop_front();
+  }
+  if (to.sent.empty()) return;
+  to.complete = false;
+  to.resume = [](waiting& w) { static_cast<route&>(w).of->on_answer(static_cast<route&>(w)); };
+  placed_.ask(to.node, new request_node<transfer_page>(std::move(page)), to);
+}
+
+/// Moves items to `sent` until they take `room` bytes, and returns how many they take.
+std::size_t transfers::pack(const std::string& key, moving_items& from, moving_items& sent,
+                            transfer_page& page, std::size_t room) {
+  constexpr std::size_t bytes_per_item = 32;
+  ref_table table{std::move(page.refs)};
+  std::size_t bytes = 0;
+  while (!from.empty() && bytes < room) {
+    const moving_item& x = from.front();
+    transfer_item item{x.kind, key, x.name, x.at - group_.now(), x.number};
+    if (is_request(x)) {
+      const auto& asked = *static_cast<const request*>(x.message);
+      const call_mark* const mark = asked.mark();
+      item = {moved_kind::placeholder, key, std::string{mark->from}, asked.until - group_.now(),
+              mark->number};
+    } else if (x.message) {
+      const moving_codec codec = owner_.codec_for(*x.message->type->event);
+      writer to{item.fields, &table};
+      codec.encode(x.message, to);
+      item.event = name_in_transfer(*codec.event);
+      item.shape = codec.shape();
+      if (const trace_span* const span = span_of(*x.message); span && span->has_context()) {
+        trace_context context = span->context();
+        context.deferral = span->origin.deferral;
+        item.trace = pack_context(context);
+      }
+    }
+    bytes += bytes_per_item + key.size() + item.name.size() + item.event.size() +
+             item.shape.size() + item.trace.size() + item.fields.size();
+    page.items.push_back(std::move(item));
+    sent.splice(sent.end(), from, from.begin());
+  }
+  page.refs = std::move(table.refs);
+  return bytes;
+}
+
+/// A page that may have arrived is not sent again, because its messages would run twice.
+void transfers::on_answer(route& from) {
+  const bool has_arrived = from.answer && !from.answer->failed();
+  const bool is_refused = from.answer && !has_arrived && !from.answer->may_have_run();
+  const bool is_too_large = from.answer && from.answer->status == errc::limit;
+  drop_answer(from);
+  const bool is_one_item = from.sent.size() == 1 && from.sent.front().second.size() == 1;
+  if (is_too_large && !is_one_item) page_bytes_ = std::max<std::size_t>(page_bytes_ / 2, 1);
+  for (auto& [key, sent] : std::exchange(from.sent, {})) {
+    if (is_refused && !(is_too_large && is_one_item)) {
+      all_.at(key).splice(all_.at(key).begin(), sent);
+      unrouted_.push_back(std::move(key));
+      continue;
+    }
+    for (moving_item& x : sent)
+      if (has_arrived && x.message && !is_request(x)) destroy(std::exchange(x.message, nullptr));
+    drop_items(sent, group_,
+               is_refused ? dead_letter_reason::overflow : dead_letter_reason::unconfirmed);
+    assign(std::move(key));
+  }
+  if (!is_refused)
+    for (auto& [node, to] : routes_) send_page(to);
+  placed_.publish();
+}
+
+}  // namespace coppice::detail
