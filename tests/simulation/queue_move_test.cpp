@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: BSD-3-Clause
+// A queue's partitions move or stop. No node fails, so no job may be lost or run twice.
+#include "changing_cluster.hpp"
+
+#include <coppice/runtime/queue/queue.hpp>
+
+#include <algorithm>
+#include <map>
+
+using namespace changing;
+
+namespace {
+
+struct render {
+  static constexpr std::string_view name = "queue_move.render";
+  int number = 0;
+  using reply = done;
+};
+struct keyed_render {
+  static constexpr std::string_view name = "queue_move.keyed_render";
+  int number = 0;
+  static constexpr auto key = &keyed_render::number;
+  using reply = done;
+};
+
+struct job_runs {
+  std::map<int, int> begun, finished;  ///< by the job's number
+};
+
+template <class Job>
+class renderer : public actor<Job> {
+ public:
+  explicit renderer(job_runs* runs) : runs_(*runs) {}
+  task<done> on(const Job& job) {
+    ++runs_.begun[job.number];
+    auto working = this->pause(10s);
+    co_await working;
+    ++runs_.finished[job.number];
+    co_return done{};
+  }
+
+ private:
+  job_runs& runs_;
+};
+
+/// Two jobs of 10 s arrive each second, before, during and after the event.
+template <class Job>
+void check_jobs_run_once(const std::function<void(cluster_with<ref<Job>>&)>& event) {
+  job_runs runs;
+  const auto build = [&runs](children& top, std::size_t) {
+    const ref<Job> pool = top.replicas<renderer<Job>>(
+        {.id = "renderers", .role = "host", .replicas = 16, .max_in_flight = 1}, &runs);
+    return top.queue(queue_options{.id = "jobs", .role = "host"}, pool);
+  };
+  cluster_with<ref<Job>> c{{.hosts = 3}, build};
+  c.start();
+  int sent = 0;
+  c.repeat(500ms, [&] { c.send(0, Job{sent++}); });
+  c.run.advance(15s);
+  event(c);
+  c.run.advance(12s);
+  c.end_load();
+  c.run.advance(30s);
+
+  CHECK(std::ssize(runs.finished) == sent);
+  CHECK(std::ranges::count_if(runs.begun, [](const auto& job) { return job.second > 1; }) == 0);
+  CHECK(c.dead_letters() == 0);
+}
+
+template <class Event>
+void check_both_queues(const Event& event) {
+  SUBCASE("without keys") { check_jobs_run_once<render>(event); }
+  SUBCASE("with keys") { check_jobs_run_once<keyed_render>(event); }
+}
+
+constexpr int last_jobs = 200;
+
+/// Enqueues its jobs one-way when it is told to stop, and then delays the queue's stop by `waits`.
+class last_minute_producer : public actor<> {
+ public:
+  last_minute_producer(ref<render> queue, millis waits) : queue_(std::move(queue)), waits_(waits) {}
+  task<> stopping(const exit_reason&) {
+    for (int i = 0; i < last_jobs; ++i) send(queue_, render{i});
+    if (waits_ == 0ms) co_return;
+    auto waiting = pause(waits_);
+    co_await waiting;
+  }
+
+ private:
+  const ref<render> queue_;
+  const millis waits_;
+};
+
+void check_last_jobs_survive_restart(millis producer_waits) {
+  job_runs runs;
+  testing::executor run;
+  testing::memory_store store{{.max_latency = 2ms}};
+  store.connect(run);
+  const auto build = [&runs, producer_waits](children& top) {
+    const ref<render> pool =
+        top.replicas<renderer<render>>({.id = "renderers", .replicas = 50}, &runs);
+    top.add<last_minute_producer>("producer", top.queue("jobs", pool), producer_waits);
+  };
+  std::optional<supervised_tree> tree{std::in_place, run.system(), "app", build};
+  run.advance(1s);
+
+  tree->request_stop();
+  run.advance(30s);
+  REQUIRE(tree->ended());
+  tree.emplace(run.system(), "app", build);
+  run.advance(5min);
+
+  CHECK(runs.finished.size() == last_jobs);
+}
+
+}  // namespace
+
+TEST_CASE("a rolling restart repeats no running job") {
+  check_both_queues([](auto& c) { c.restart_hosts(); });
+}
+
+TEST_CASE("a host that joins repeats no running job") {
+  check_both_queues([](auto& c) { c.join(); });
+}
+
+TEST_CASE("a drain and an undrain repeat no running job") {
+  check_both_queues([](auto& c) {
+    c.run.drain(1);
+    c.run.advance(15s);
+    c.run.undrain(1);
+  });
+}
+
+TEST_CASE("a host that stops repeats no running job") {
+  check_both_queues([](auto& c) { c.stop(1); });
+}
+
+TEST_CASE("each job runs once if no node changes") {
+  check_both_queues([](auto&) {});
+}
+
+TEST_CASE("a queue stores the messages in its own mailbox before it stops") {
+  check_last_jobs_survive_restart(0ms);
+}
+
+TEST_CASE("a queue stores the messages that it gets a second before it stops") {
+  check_last_jobs_survive_restart(1s);
+}
