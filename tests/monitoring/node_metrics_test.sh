@@ -25,13 +25,24 @@ add_node alpha hooks 'roles = ["courier"]' 'arguments = ["--inner"]'
 start_cluster
 until_so well || fail "the cluster did not start"
 
+echo "coppice_ready follows /health/ready"
+expect coppice_ready == 1
+coppice drain alpha --yes >/dev/null && expect coppice_ready == 0 && coppice undrain alpha >/dev/null ||
+  fail "drain"
+expect coppice_ready == 1
+
 echo "a commit that waits for a hung store process is recorded with its wait"
 post_hook() { curl -sf "http://$door/?id=$1&url=http://$door/" -d hello; }
 commits='coppice_store_seconds_count{operation="commit"}'
 quick_commits='coppice_store_seconds_bucket{operation="commit",le="1"}'
+slow_commits() {  # from one scrape, because the node commits between any two
+  curl -sf "http://${http[alpha]}/metrics" |
+    awk -v all="$commits" -v quick="$quick_commits" '{ n[$1] = $2 } END { print n[all] - n[quick] }'
+}
+has_further_slow_commit() { [ "$(slow_commits)" -gt "$slow_before" ]; }
 coppice queue pause hooks >/dev/null && until_so post_hook 1 || fail "the first hook was refused"
-before=$(value "$commits") quick_before=$(value "$quick_commits")
-[ "${before:-0}" -gt 0 ] || fail "no commit was recorded"
+expect "$commits" '>' 0
+slow_before=$(slow_commits)
 stopped=$(grep -lszx "$folder/shop[.]db" /proc/[0-9]*/cmdline | cut -d/ -f3)
 # `up` is paused too, or it would replace the store before the node notices.
 [ -n "$stopped" ] && kill -STOP "$up" "$stopped" || fail "there is no store process"
@@ -40,16 +51,8 @@ posting=$!
 await coppice_store_up == 0  # after three seconds
 kill -CONT "$stopped" "$up" && stopped=''
 wait $posting
-await "$commits" '>' "$before"
-expect "$quick_commits" '<' "$quick_before + $(value "$commits") - $before"
+until_so has_further_slow_commit || fail "no commit was recorded with a wait of over a second"
 await 'coppice_store_seconds_count{operation="read"}' '>' 0
-
-# After the commit above, which must not meet a partition that is moving.
-echo "coppice_ready follows /health/ready"
-await coppice_ready == 1
-coppice drain alpha --yes >/dev/null && expect coppice_ready == 0 && coppice undrain alpha >/dev/null ||
-  fail "drain"
-expect coppice_ready == 1
 
 echo "the expiry is that of the certificate and of its CA"
 old=$(expiry_of certs/alpha.crt) ca=$(expiry_of certs/ca.crt)
