@@ -224,8 +224,9 @@ class cell {
   /// The next stop skips the mailbox, and the group gets a `leftover` when the address ends. False:
   /// it has ended already.
   bool hand_back() noexcept;
-  /// The next stop fails the actor's pending requests after half of its `shutdown` time.
-  void force() noexcept { set_group_mark(has_to_go, true); }
+  /// The next stop fails the actor's pending requests after half of its `shutdown` time, and logs
+  /// what it has lost.
+  void force() noexcept;
   bool is_forced() const noexcept { return has_group_mark(has_to_go); }
   /// Whether a one-time timer, a watch, a link or an attachment would end with an actor of a keyed
   /// group. Valid while it is idle.
@@ -548,6 +549,7 @@ class cell {
   void fire_timers(tick at);
   void note_use() noexcept;
   void fail_pending_requests();
+  void warn_of_losses(const exit_reason& why) noexcept;
   leftover& kept_leftover();
   void return_leftover(const exit_reason& why) noexcept;
 

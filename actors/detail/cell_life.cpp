@@ -247,6 +247,7 @@ void cell::destroy_incarnation(exit_reason why, bool was_starting) noexcept {
     e.stop_reason = {};
     if (e.shedding) note_down();
   }
+  if (is_forced()) warn_of_losses(why);
   // The parent first: an actor that hears of the end and asks it finds the place free.
   const auto kind = !was_starting                                   ? report_kind::ended
                     : why.what() == exit_reason::kind::start_failed ? report_kind::start_failed

@@ -4,7 +4,11 @@
 #include <coppice/actors/detail/cell_private.hpp>
 
 #include <coppice/actors/delegate.hpp>
+#include <coppice/actors/detail/lazy_envelope_private.hpp>
+#include <coppice/actors/detail/payload_hash.hpp>
+#include <coppice/actors/log.hpp>
 
+#include <array>
 #include <utility>
 #include <vector>
 
@@ -74,6 +78,11 @@ leftover::~leftover() {
     if (each.event) destroy(each.event);
 }
 
+/// A channel's events are shared with its other members, and end with the membership.
+bool can_travel(const node& x) noexcept {
+  return x.type->event->wire && !is_lazy(x) && !x.type->copy;
+}
+
 void drop_unhandled(node* x, const cell& where) noexcept {
   if (x->type->kind == node_kind::request)
     return answer_failed(static_cast<request*>(x), errc::stopped,
@@ -92,6 +101,11 @@ void cell::set_group_mark(std::uint8_t mark, bool on) noexcept {
 
 bool cell::hand_back() noexcept {
   return !(group_marks_.fetch_or(hands_back, std::memory_order_acq_rel) & has_ended);
+}
+
+void cell::force() noexcept {
+  if (work_tracker* const tracker = find_tracker()) tracker->take_losses();
+  set_group_mark(has_to_go, true);
 }
 
 std::uint64_t cell::uses() const noexcept {
@@ -189,9 +203,36 @@ void cell::fail_pending_requests() {
   for (const std::uint32_t seq : pending) {
     waiting* const w = closing_ ? nullptr : find_wait(seq);
     if (!w) continue;
-    if (has_group_mark(hands_back)) ++kept_leftover().failed_requests;
+    extras_->failed_requests += is_forced() ? 1 : 0;
     complete(*w);
   }
+}
+
+void cell::warn_of_losses(const exit_reason& why) noexcept {
+  std::size_t stranded = 0;
+  for (node* x = take_messages([](const node& each) {
+         return each.type->kind == node_kind::event && !can_travel(each) &&
+                !is_library_type(each.type->event->type_name);
+       });
+       x; ++stranded)
+    drop_unhandled(std::exchange(x, x->next), *this);
+  std::string lost;
+  const auto add = [&lost](std::size_t count, std::string_view what) {
+    if (count > 0)
+      lost += (lost.empty() ? "" : ", ") + std::string{what} + ": " + std::to_string(count);
+  };
+  work_tracker* const tracker = find_tracker();
+  add(why.what() == exit_reason::kind::killed ? 1 : 0, "actors killed");
+  add(extras_ ? std::exchange(extras_->failed_requests, 0) : 0, "its own requests");
+  add(tracker ? tracker->take_losses() : 0, "messages of its children, and requests in slots");
+  add(stranded, "events that cannot travel");
+  if (lost.empty() || !listens(*this, log_level::warning)) return;
+  const std::array fields{log_field{"unfinished", lost}};
+  log(*this, log_level::warning,
+      "the actor had to leave this node before it had finished its work; raise its `shutdown` time "
+      "and `cluster.stop_deadline_ms`, answer long polls while `is_draining`, or give its events a "
+      "`name`",
+      fields);
 }
 
 leftover& cell::kept_leftover() {

@@ -163,6 +163,7 @@ struct extras : pool_allocated {
   system_passes passes;
   /// When the time of a stop that lets mailboxes finish is over. Zero: there is no such stop.
   tick stop_due = 0;
+  std::uint32_t failed_requests = 0;  ///< its own, whose replies it could not wait for
   std::uint32_t stop_credit = 0;  ///< the number of the credit behind which a stop waits
   std::shared_ptr<work_tracker> tracker;  ///< set before `cell::has_tracker`, and kept
   std::atomic<std::uint64_t> ticks{0};  ///< of periodic timers, among the handled messages

@@ -4,7 +4,6 @@
 #include <coppice/actors/detail/control_node.hpp>
 #include <coppice/actors/detail/timer_queue.hpp>
 
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -26,9 +25,10 @@ struct leftover final : control_node {
   node* messages = nullptr;  ///< the chain of those that it has not begun, oldest first
   std::optional<std::string> state;  ///< see `cell::leave_state`
   std::vector<moving_timer> timers;  ///< only of a durable actor
-  std::uint32_t failed_requests = 0;  ///< its own, whose replies it could not wait for
 };
 
+/// Whether a message can go to another node, and to one actor there.
+bool can_travel(const node& x) noexcept;
 /// Fails a request with `stopped`, or makes a one-way message a dead letter of `where`.
 void drop_unhandled(node* x, const cell& where) noexcept;
 

@@ -69,7 +69,9 @@ bool keyed_group::router::accepts(const std::string& key, bool is_request) {
 }
 
 bool keyed_group::router::accepts_transfer(const std::string& key) {
-  return runs_here_ && hold_ == group_hold::none && accepts(key, true);
+  const bool is_next_holder = rules().state().claim == singleton_claim::waiting && !leaving_ &&
+                              !moves_.is_transferring(key);
+  return runs_here_ && hold_ == group_hold::none && (is_next_holder || accepts(key, true));
 }
 
 void keyed_group::router::note_forwarded(const std::string& key) {

@@ -5,12 +5,10 @@
 #include <coppice/actors/detail/key_id_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/detail/workload_private.hpp>
-#include <coppice/actors/log.hpp>
 #include <coppice/supervision/groups/key_buffer_private.hpp>
 #include <coppice/supervision/groups/key_router_private.hpp>
 
 #include <algorithm>
-#include <array>
 
 namespace coppice::detail {
 
@@ -219,7 +217,6 @@ void keyed_group::key_moves::stop(known_move& known, entry& e, bool is_forced) {
     m.start.push_back({.kind = moved_kind::start, .at = e.asked_at});
   actor.hold_ticks(true);
   if (is_forced) actor.force();
-  if (work_tracker* const tracker = actor.find_tracker()) tracker->take_losses();
   if (!e.leaving) group_.leave(e);
 }
 
@@ -237,40 +234,15 @@ bool keyed_group::key_moves::on_ended(entry& e, leftover* left) {
     if (m.start.empty()) m.start.push_back({.kind = moved_kind::start, .at = e.asked_at});
     m.start.front().name = std::move(*left->state);
   }
-  std::size_t unnamed = 0;
   for (moving_timer& each : left->timers) {
-    if (codec_for(*each.event->type->event).event)
-      m.start.push_back({moved_kind::timer, std::exchange(each.event, nullptr),
-                         std::move(each.name), each.at, static_cast<std::uint64_t>(each.period)});
-    else
-      ++unnamed, discard(std::exchange(each.event, nullptr), dead_letter_reason::stopped, *e.actor);
+    node* const event = std::exchange(each.event, nullptr);
+    if (codec_for(*event->type->event).event)
+      m.start.push_back({moved_kind::timer, event, std::move(each.name), each.at,
+                         static_cast<std::uint64_t>(each.period)});
+    else discard(event, dead_letter_reason::stopped, *e.actor);
   }
-  for (const node* x = left->messages; x; x = x->next)
-    unnamed += can_travel(*x) || is_library_type(x->type->event->type_name) ? 0 : 1;
-  warn_of_losses(e, *left, unnamed);
   kept.add_older(std::exchange(left->messages, nullptr));
   return true;
-}
-
-void keyed_group::key_moves::warn_of_losses(entry& e, const leftover& left,
-                                            std::size_t unnamed) const {
-  std::string lost;
-  const auto add = [&lost](std::size_t count, std::string_view what) {
-    if (count > 0)
-      lost += (lost.empty() ? "" : ", ") + std::string{what} + ": " + std::to_string(count);
-  };
-  work_tracker* const tracker = e.actor->find_tracker();
-  add(left.reason.what() == exit_reason::kind::killed ? 1 : 0, "actors killed");
-  add(left.failed_requests, "its own requests");
-  add(tracker ? tracker->take_losses() : 0, "messages of its children, and requests in slots");
-  add(unnamed, "events that cannot travel");
-  if (lost.empty() || !listens(*e.actor, log_level::warning)) return;
-  const std::array fields{log_field{"unfinished", lost}};
-  log(*e.actor, log_level::warning,
-      "the actor had to leave this node before it had finished its work; raise its `shutdown` time "
-      "and `cluster.stop_deadline_ms`, answer long polls while `is_draining`, or give its events a "
-      "`name`",
-      fields);
 }
 
 // ---- its transfer -------------------------------------------------------------------------------

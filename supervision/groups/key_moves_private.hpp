@@ -76,7 +76,6 @@ class keyed_group::key_moves final : transfers::owner {
   void apply_pause(move& m, entry& e, bool may_pause);
   void ask_if_idle(known_move& m, entry& e, bool is_due);
   void stop(known_move& m, entry& e, bool is_forced);
-  void warn_of_losses(entry& e, const leftover& left, std::size_t unnamed) const;
   void transfer_if_ready(known_move& m);
 
   std::optional<std::uint32_t> destination_of(const std::string& key) override;

@@ -64,6 +64,19 @@ bool keyed_group::router::serve_event(const std::string& key, waiting_message& x
   return true;
 }
 
+/// The queue's first message has just left.
+void keyed_group::router::announce_backlog(known_queue& q) {
+  std::uint32_t& announced = q.second.announced;
+  if (announced > 0) return void(--announced);
+  if (q.second.messages.size() == 1) return;
+  const placement::destination to = rules().route(q.first, now());
+  if (to.what != placement::destination::kind::send) return;
+  announced = static_cast<std::uint32_t>(q.second.messages.size() - 1);
+  backlog_notice notice{q.first, announced};
+  if (to.node == placement::here) group_.on(notice);
+  else placed_.group_on(to.node)->admit(new event_node<backlog_notice>(std::move(notice)));
+}
+
 /// A request fails just before its caller's deadline, so that the caller learns the reason.
 void keyed_group::router::give_up_waiting(waiting_message& x) {
   const bool is_refused = is_refusing() && !x.call->is_uncertain();
@@ -85,13 +98,15 @@ void keyed_group::router::serve(const std::string& key, bool has_new_route) {
   for (; !q.messages.empty(); q.messages.erase(q.messages.begin()), q.rounds = 0) {
     auto& [order, x] = *q.messages.begin();
     if (x.event) {
-      if (serve_event(found->first, x)) continue;
-      break;
+      if (!serve_event(found->first, x)) break;
+      announce_backlog(*found);
+      continue;
     }
     const tick until = x.what->until;
     if (std::exchange(has_new_route, false)) x.call->end_backoff();
     if (until - 1 <= now() || (is_refusing() && !x.call->is_uncertain())) give_up_waiting(x);
     else if (x.call->backoff_until() > now() || !send(x)) break;
+    else announce_backlog(*found);
     deadlines_.erase({until, order});
   }
   if (!q.messages.empty()) return plan_retry(*found);

@@ -86,6 +86,7 @@ class keyed_group::router final : placement_shell::owner {
   struct key_queue {
     std::map<std::uint64_t, waiting_message> messages;  ///< by order
     std::uint32_t rounds = 0;  ///< attempts without progress
+    std::uint32_t announced = 0;  ///< how many of them a `backlog_notice` has covered
     std::pair<tick, std::uint64_t> retry{};  ///< its place in `retries_`
   };
   using known_queue = std::pair<const std::string, key_queue>;
@@ -113,6 +114,7 @@ class keyed_group::router final : placement_shell::owner {
   void serve(const std::string& key, bool has_new_route);
   void serve_all();
   bool serve_event(const std::string& key, waiting_message& x);
+  void announce_backlog(known_queue& q);
   void give_up_waiting(waiting_message& x);
   void plan_retry(known_queue& q);
   void set_alarm();

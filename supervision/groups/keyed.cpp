@@ -185,7 +185,8 @@ bool keyed_group::arrives_in_order(entry& e, const call_mark& which) {
 
 /// `was_held`: the group has accepted it earlier, so the mailbox's limits no longer apply.
 void keyed_group::give(entry& to, node* x, bool was_held) const {
-  if (was_held || to.backlog > 0) [[unlikely]] {
+  if (was_held || to.backlog > 0 || to.announced > 0) [[unlikely]] {
+    if (to.announced > 0) --to.announced, was_held = true;
     const std::uint32_t depth = to.actor->depth();
     to.backlog = was_held ? depth + 1 : std::min(to.backlog, depth);
     was_held = was_held || (to.backlog > 0 && supervises(to) &&

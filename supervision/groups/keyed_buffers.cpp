@@ -22,7 +22,7 @@ void arm_moved_timer(cell& actor, moving_item timer, node* (*copy)(const node*))
   std::unique_ptr<node, decltype(&destroy)> event{timer.message, &destroy};
   incarnation_ref{actor}.post(
       [&actor, owned = std::move(event), x = std::move(timer), copy]() mutable {
-    // A deadline is one tick later than its delay.
+        // A deadline is one tick later than its delay.
         actor.arm_timer(x.name, x.at - actor.now() - 1, static_cast<std::int64_t>(x.number),
                         owned.release(), x.number > 0 ? copy : nullptr);
       });
@@ -117,6 +117,11 @@ void keyed_group::flush(const std::string& key) {
 
 void keyed_group::expire_placeholders() {
   for (const std::string& key : std::exchange(blocked_, {})) flush(key);
+}
+
+void keyed_group::on(const backlog_notice& notice) {
+  if (const auto found = all_.find(notice.key); found != all_.end())
+    found->second.announced += notice.messages;
 }
 
 // ---- transfers ----------------------------------------------------------------------------------

@@ -328,10 +328,14 @@ placement::destination placement::route_onward(const std::string& key, tick now)
 }
 
 placement::destination placement::route_transfer(const std::string& key, tick now) {
-  const destination to = route_onward(key, now);
-  const bool is_mutual =
-      to.what == destination::kind::moving && own_keys_.find(key) == key_listing::held;
-  return is_mutual ? route_to_owner(key, now) : to;
+  using enum destination::kind;
+  destination to = route_onward(key, now);
+  if (to.what == moving && own_keys_.find(key) == key_listing::held) to = route_to_owner(key, now);
+  if (to.what != vacant || find_holder()) return to;
+  const auto next = std::ranges::find_if(view_.members, [](const placement_member& m) {
+    return m.state.claim == singleton_claim::waiting && m.is_host() && !m.is_suspect;
+  });
+  return next == view_.members.end() ? to : destination{send, next->node};
 }
 
 placement::destination placement::route_to_owner(const std::string& key, tick now) {

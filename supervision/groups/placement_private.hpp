@@ -90,9 +90,10 @@ class placement {
   // ---- answers ----------------------------------------------------------------------------------
   /// Where a message of this node's own senders goes.
   destination route(const std::string& key, tick now);
-  /// The same for the transfer of a key that this node lists.
+  /// The same, whether or not this node lists the key.
   destination route_onward(const std::string& key, tick now);
-  /// For this node's transfer. Two hosts that both hold the key must not wait for each other.
+  /// For this node's transfer. Two hosts that both hold the key must not wait for each other, and a
+  /// singleton's messages do not wait for the next lease, because this node may be stopping.
   destination route_transfer(const std::string& key, tick now);
   /// The node that gets the key once it has moved.
   std::optional<std::uint32_t> owner_of(std::string_view key, tick now);

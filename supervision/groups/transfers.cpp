@@ -4,10 +4,11 @@
 #include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deadline.hpp>
-#include <coppice/actors/detail/lazy_envelope_private.hpp>
 #include <coppice/actors/detail/shape_versions_private.hpp>
+#include <coppice/actors/log.hpp>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace coppice::detail {
@@ -39,11 +40,6 @@ bool is_request(const moving_item& x) noexcept {
 }
 
 }  // namespace
-
-/// A channel's events are shared with its other members, and end with the membership.
-bool can_travel(const node& x) noexcept {
-  return x.type->event->wire && !is_lazy(x) && !x.type->copy;
-}
 
 moving_codec codec_of(const event_type& event) noexcept {
   if (!event.wire) return {};
@@ -79,9 +75,20 @@ std::optional<moving_item> unpack(const transfer_item& x, const transfer_page& p
 }
 
 transfers::~transfers() {
+  std::size_t lost = 0;
+  const auto drop = [this, &lost](const moving_items& all, dead_letter_reason why) {
+    for (const moving_item& x : all) lost += x.message && !is_request(x) ? 1 : 0;
+    drop_items(all, group_, why);
+  };
   for (auto& [node, to] : routes_)
-    for (auto& [key, items] : to.sent) drop_items(items, group_, dead_letter_reason::unconfirmed);
-  for (auto& [key, items] : all_) drop_items(items, group_, dead_letter_reason::stopped);
+    for (auto& [key, items] : to.sent) drop(items, dead_letter_reason::unconfirmed);
+  for (auto& [key, items] : all_) drop(items, dead_letter_reason::stopped);
+  if (lost == 0 || !listens(group_, log_level::warning)) return;
+  const std::array fields{log_field{"messages", lost}};
+  log(group_, log_level::warning,
+      "the group has ended before another node had confirmed the backlog of its actors; if its "
+      "node was stopping, raise `cluster.stop_deadline_ms`",
+      fields);
 }
 
 void transfers::add(const std::string& key, moving_items all) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/leftover_private.hpp>
 #include <coppice/supervision/groups/placement_shell_private.hpp>
 
 #include <cstddef>
@@ -27,8 +28,6 @@ struct moving_item {
 };
 using moving_items = std::list<moving_item>;
 
-/// Whether a message can go to another node, and to one actor there.
-bool can_travel(const node& x) noexcept;
 moving_codec codec_of(const event_type& event) noexcept;
 /// The name by which a transfer identifies an event.
 inline std::string_view name_in_transfer(const event_type& event) noexcept {

@@ -57,7 +57,7 @@ struct observations {
   std::function<millis()> clock;
   std::map<std::string, std::vector<int>> entries{};  ///< by key, as they were handled
   int entry_count = 0, finished_jobs = 0;
-  millis longest_wait{0};
+  millis longest_wait{0}, stopping_takes{0};
   std::vector<millis> alarms{};
 };
 
@@ -105,6 +105,11 @@ class clerk : public actor<command, entry, long_poll, locate, next_round> {
   }
   void on(const long_poll&, reply_slot<done> slot) { polls_.push_back(std::move(slot)); }
   location on(const locate&) const { return {node_}; }
+  task<> stopping(const exit_reason&) {
+    if (seen_.stopping_takes == 0ms) co_return;
+    auto saving = pause(seen_.stopping_takes);
+    co_await saving;
+  }
 
  private:
   observations& seen_;
@@ -118,8 +123,8 @@ constexpr int key_count = 40;
 
 struct clerks : cluster_with<clerk_ref, observations> {
   explicit clerks(group_kind of = group_kind::keys, millis passivate_after = 10min,
-                  const child_options& child = {})
-      : cluster_with({}, [=, this](children& top, std::size_t node) -> clerk_ref {
+                  const child_options& child = {}, const layout& nodes = {})
+      : cluster_with(nodes, [=, this](children& top, std::size_t node) -> clerk_ref {
           group_options spec{.id = "clerks", .role = "host"};
           spec.child = child;
           observations* const seen = this;
@@ -142,6 +147,10 @@ struct clerks : cluster_with<clerk_ref, observations> {
   bool is_in_order() const {
     return std::ranges::all_of(entries,
                                [](const auto& of) { return std::ranges::is_sorted(of.second); });
+  }
+  std::vector<std::string> warnings() {
+    std::erase_if(log, [](const std::string& line) { return !line.contains("stop_deadline"); });
+    return log;
   }
   int keys_on(std::size_t node) {
     int count = 0;
@@ -217,21 +226,39 @@ void check_backlog(group_kind of, change what) {
   if (of != group_kind::replicas) CHECK(c.is_in_order());
 }
 
-/// Stops the node of one key, and returns the log's lines that name the setting.
-std::vector<std::string> warnings_at_stop(verb what, millis takes) {
-  clerks c;
+/// Two senders keep the actor at work for 40 % of its time, while its `stopping` takes 500 ms.
+void check_small_mailbox_of_successor(group_kind of) {
+  clerks c{of, 10min, {.capacity = 20}};
+  c.stopping_takes = 500ms;
   const std::size_t host = c.ask(0, locate{"k"}).value().node;
-  c.send(0, command{"k", what, takes});
+  c.run.drain(host);
+  for (int i = 0; i < 600; ++i, c.run.advance(5ms))
+    c.send(i % 2 == 0 ? 0 : 3 - host, entry{"k", i, c.now(), 2ms});
+  c.run.advance(1s);
+  CHECK(c.longest_wait > 400ms);
+  CHECK(c.entry_count == 600);
+
+  for (int i = 0; i < 100; ++i) c.send(0, entry{"k", i, c.now(), 2ms});
+  c.run.advance(1s);
+  CHECK(c.entry_count <= 600 + 25);  // the capacity applies again
+}
+
+/// Stops the actor's node, and returns the log's lines that name the setting.
+std::vector<std::string> warnings_at_stop(verb what, millis takes,
+                                          group_kind of = group_kind::keys) {
+  clerks c{of};
+  const std::size_t host = c.ask(0, locate{"k"}).value().node;
+  c.send(host, command{"k", what, takes});
   c.run.advance(100ms);
   c.stop(host);
   CHECK(c.ask(0, locate{"k"}).value().node != host);
-  std::erase_if(c.log, [](const std::string& line) { return !line.contains("stop_deadline"); });
-  return c.log;
+  return c.warnings();
 }
-void check_one_warning(const std::vector<std::string>& lines) {
+void check_one_warning(const std::vector<std::string>& lines,
+                       std::string_view path = "/app/clerks/k") {
   REQUIRE(lines.size() == 1);
   CHECK(lines[0].contains("warning "));
-  CHECK(lines[0].contains("/app/clerks/k"));
+  CHECK(lines[0].contains(path));
 }
 
 struct alarm_count {
@@ -322,7 +349,26 @@ TEST_CASE("a stop that cuts off a handler logs one warning with the path and the
   check_one_warning(warnings_at_stop(verb::work, 1h));
 }
 
+TEST_CASE("a stop that cuts off the work of a replica or of its child logs one warning") {
+  for (const verb what : {verb::work, verb::employ_child})
+    check_one_warning(warnings_at_stop(what, 60s, group_kind::replicas), "/app/clerks/1");
+}
+
+TEST_CASE("a stop logs one warning with the size of a backlog that cannot leave in time") {
+  clerks c{group_kind::keys, 10min, {}, {.bytes_per_ms = 100}};
+  const std::size_t host = c.ask(0, locate{"k"}).value().node;
+  c.send(host, command{"k", verb::postpone});
+  for (int i = 0; i < 9'000; ++i) c.send(host, entry{"k", i});
+  c.run.advance(100ms);
+  c.run.shut_down(host, 2s);
+  c.run.advance(3s);
+  const std::vector<std::string> lines = c.warnings();
+  check_one_warning(lines, "/app/clerks");
+  CHECK(lines[0].contains("messages=9000"));
+}
+
 TEST_CASE("a stop logs no warning about work that ends in time") {
+  CHECK(warnings_at_stop(verb::employ_child, 5s, group_kind::replicas).empty());
   CHECK(warnings_at_stop(verb::employ_child, 3s).empty());
   CHECK(warnings_at_stop(verb::work, 3s).empty());
 }
@@ -349,6 +395,55 @@ TEST_CASE("a key's backlog goes to its successor whatever the stop deadline and 
     c.run.advance(70s);
     CHECK(c.entry_count == 20 * key_count);
   }
+}
+
+TEST_CASE("a singleton's backlog leaves its node before the successor has the lease") {
+  for (const millis deadline : {1s, 2s, 8s})
+    for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+      CAPTURE(deadline.count());
+      CAPTURE(seed);
+      clerks c{group_kind::singleton, 10min, {}, {.seed = seed, .store_latency = 100ms}};
+      const std::size_t host = c.ask(0, locate{"k"}).value().node;
+      c.send(0, command{"k", verb::work, 60s});
+      for (int i = 0; i < 50; ++i) c.send(0, entry{"k", i});
+      auto last = c.begin(0, locate{"k"});
+      c.run.advance(100ms);
+      c.run.shut_down(host, deadline);
+      c.run.advance_until([&last] { return last.answered(); }, 30s);
+      CHECK(c.entry_count == 50);
+      CHECK(c.is_in_order());
+      CHECK(last.take());
+    }
+}
+
+TEST_CASE("a singleton's backlog moves on if its next host stops while it waits for the lease") {
+  for (std::uint64_t seed = 1; seed <= 12; ++seed)
+    for (const std::size_t step : {1, 2}) {
+      CAPTURE(seed);
+      CAPTURE(step);
+      clerks c{
+          group_kind::singleton, 10min, {}, {.seed = seed, .hosts = 3, .store_latency = 100ms}};
+      const std::size_t host = c.ask(0, locate{"k"}).value().node;
+      c.send(0, command{"k", verb::postpone});
+      c.run.advance(100ms);
+      int sent = 0;
+      c.repeat(20ms, [&] { c.send(0, entry{"k", sent++}); });
+      c.run.drain(host);
+      c.run.advance(5s + seed * 40ms);
+      c.stop(1 + (host - 1 + step) % 3);
+      c.end_load();
+      c.run.advance(10s);
+      CHECK(c.entry_count == sent);
+      CHECK(c.is_in_order());
+    }
+}
+
+TEST_CASE("the messages that senders have held do not fill the small mailbox of a key") {
+  check_small_mailbox_of_successor(group_kind::keys);
+}
+
+TEST_CASE("the messages that senders have held do not fill the small mailbox of a singleton") {
+  check_small_mailbox_of_successor(group_kind::singleton);
 }
 
 TEST_CASE("the messages that a pause has held do not fill a small mailbox") {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The rules of `placement` and `hand_over` that the simulations reach only by chance.
+// The rules of `placement` and `hand_over` that few seeds of the simulations cover.
 #include <coppice/supervision/groups/hand_over_private.hpp>
 #include <coppice/supervision/groups/placement_private.hpp>
 
@@ -207,6 +207,19 @@ TEST_CASE("a sender gets the whole list again from a host that had lost it") {
   all.broken = all.congested = {};
   all.pass(200);
   CHECK(all.route(key).what == route_kind::send);
+}
+
+TEST_CASE("two hosts that both hold a key send their transfers to its owner") {
+  placed_nodes all = caller_and_two_hosts();
+  const std::string key = all.key_of(1);
+  for (const std::uint32_t host : {1, 2}) all.at[host].own_keys().set(key, key_listing::held);
+  all.pass(300);
+  CHECK(all.route(key).what == route_kind::moving);
+  for (const std::uint32_t host : {1, 2}) {
+    const placement::destination to = all.at[host].route_transfer(key, all.now);
+    CHECK(to.what == route_kind::send);
+    CHECK(to.node == (host == 1 ? placement::here : 2));
+  }
 }
 
 TEST_CASE("pauses double up to the shutdown time, and their intervals keep doubling") {

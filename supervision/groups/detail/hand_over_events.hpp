@@ -11,8 +11,8 @@
 #include <type_traits>
 #include <vector>
 
-/// What the groups of different nodes send each other for a hand-over. Every group accepts both
-/// requests; see docs/internals/placement.md.
+/// What the groups of different nodes send each other for a hand-over; see
+/// docs/internals/placement.md.
 namespace coppice::detail {
 
 /// What a host says about a key that it has, but does not own.
@@ -72,6 +72,15 @@ struct transfer_page {
   using reply = done;
 };
 
+/// Follows the first of the messages that a sender has held for a key. They arrive at once, so the
+/// others do not count against the limits of its actor's mailbox.
+struct backlog_notice {
+  static constexpr std::string_view name = "coppice.backlog";
+  std::string key;
+  std::uint32_t messages = 0;
+};
+
+extern template struct wire_record<backlog_notice>;
 extern template struct wire_record<placement_check>;
 extern template struct wire_record<transfer_page>;
 

@@ -87,7 +87,7 @@ template <template <class...> class List>
 struct with_reopen {
   template <class... Es>
   using type = List<Es..., reopen, group_peers, interleaved<get_group_state>, placement_check,
-                    transfer_page>;
+                    transfer_page, backlog_notice>;
 };
 
 /// Specialised by the queue module.
@@ -142,6 +142,7 @@ class keyed_group : public supervisor {
   group_state on(const get_group_state&);
   host_report on(const placement_check& check);
   result<done> on(const transfer_page& page);
+  void on(const backlog_notice& notice);
   void child_report(control_node& report);
 
   /// Routes an event. `sent_on`: the group on another node has forwarded it.
@@ -173,6 +174,7 @@ class keyed_group : public supervisor {
     std::uint64_t uses = 0;
     /// The part of its mailbox that a buffer has caused, and that no limit counts.
     std::uint32_t backlog = 0;
+    std::uint32_t announced = 0;  ///< the messages of a `backlog_notice` that are still to come
     bool leaving = false;  ///< it is being passivated, or moves
     bool is_paused = false;  ///< see `hand_over`
     bool has_had_events = false;  ///< one-way messages
