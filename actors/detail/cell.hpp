@@ -334,8 +334,6 @@ class cell {
   bool is_closing() const noexcept { return closing_; }
   /// Once for each address.
   void set_ownership(std::unique_ptr<ownership> made);
-  /// Whether a coroutine handler has begun and not ended.
-  bool has_turns() const noexcept { return turns_ != nullptr; }
   /// Whether the actor can move: it is idle or, if `is_due`, it owes no reply and has committed its
   /// messages. It then takes no further message until `thaw`.
   bool freeze(bool is_due) noexcept;

@@ -356,6 +356,21 @@ def only_a_group_with_ranks_shows_them(page: Browser, _: Shop) -> None:
     page.see_none("[aria-label='/shop/prices'] td[data-label=Rank]")
 
 
+def only_a_group_whose_keys_stay_counts_them(page: Browser, shop: Shop) -> None:
+    show(page, "Groups")
+    cells = page.run("""return (async () => {
+      const load = name => import(new URL(name, document.querySelector('script[type=module]').src));
+      const [{render}, {groups}] = await Promise.all(['dom.js', 'groups.js'].map(load));
+      const headers = {Authorization: `Bearer ${arguments[0]}`};
+      const cluster = await (await fetch('/api/dashboard/cluster', {headers})).json();
+      cluster.nodes[0].summary.groups.find(group => group.path === '/shop/prices').staying = 7;
+      const view = document.createElement('div');
+      render(view, [groups({cluster, params: {}})]);
+      return [...view.querySelectorAll('td[data-label=Staying]')].map(cell => cell.textContent);
+    })()""", shop.token)
+    require(cells == ["7", "0", "0"], f"the page counts {cells}")
+
+
 def a_registry_shows_its_size_on_each_node(page: Browser, _: Shop) -> None:
     show(page, "Groups")
     cells = "[aria-label='/shop/tills'] :is([data-label=Entries], [data-label='Registered here'])"
@@ -441,6 +456,7 @@ STEPS = [
     a_failing_message_is_found_and_retried,
     a_waterfall_spans_two_nodes,
     only_a_group_with_ranks_shows_them,
+    only_a_group_whose_keys_stay_counts_them,
     a_registry_shows_its_size_on_each_node,
     groups_are_filtered_and_those_with_problems_come_first,
     a_hidden_tab_requests_nothing,
