@@ -200,7 +200,9 @@ void keyed_group::router::review_partitions(bool is_scan_due) {
 }
 
 bool keyed_group::router::lets_depart(const std::string& key) {
-  if (!rules().is_foreign(key, now())) return moves_.contains(key);
+  // After a conflict, only the next incarnation can tell which messages the store has. So a
+  // partition stays on its owner, even while its previous host still lists it.
+  if (!rules().is_foreign(key, now())) return !group_.limits_.alone || moves_.contains(key);
   if (!group_.limits_.alone && !moves_.contains(key) && rules().own_keys().is_sealed())
     moves_.add_unlisted(key, now());
   review_soon();

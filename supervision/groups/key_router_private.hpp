@@ -61,7 +61,7 @@ class keyed_group::router final : placement_shell::owner {
   std::size_t moving_actors() const noexcept { return moves_.actors(); }
   bool is_moving(const std::string& key) const { return moves_.contains(key); }
   void on_held(const std::string& key, const node& x, bool must_end);
-  /// Lets an always-on actor end if another node owns its key. False: none does.
+  /// Lets an always-on actor move if another node owns its key. False: it must end at once.
   bool lets_depart(const std::string& key);
   /// The actor has ended for good. True: it moves, with what it has left.
   bool on_left(entry& e, leftover* left);
