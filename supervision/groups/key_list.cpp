@@ -32,7 +32,9 @@ bool key_list::counts(sender& s, const placement_member& m) {
     s = {.announced_life = m.state.life};
   s.is_member = true;
   const bool is_stuck = m.bypass != bypass_level::none && !m.is_responding;
-  const bool is_late = s.life == 0 ? !expects_checks_ : s.view != view_ || is_stuck;
+  // The time passes only while the host needs something from the sender.
+  const bool is_behind = s.view != view_ || (is_stuck && s.version < held_version_);
+  const bool is_late = s.life == 0 ? !expects_checks_ : is_behind;
   if (!is_late) s.waited = 0;
   s.is_late = is_late && !m.is_suspect && s.waited < patience_ms;
   needs_time_ = needs_time_ || s.is_late;

@@ -155,6 +155,20 @@ TEST_CASE("a host waits 4 s for a sender that has another view, or that is stuck
   CHECK(all.at[1].own_keys().is_sealed());
 }
 
+TEST_CASE("a host's wait for a stuck sender begins only when it needs that sender") {
+  placed_nodes all = caller_and_two_hosts();
+  all.members[0].bypass = bypass_level::durable;
+  all.members[0].is_responding = false;
+  all.pass(10'000);
+  all.congested.insert({0, 1});
+  key_list& own = all.at[1].own_keys();
+  const std::uint64_t version = own.set("k", key_listing::held);
+  all.pass(3'500);
+  CHECK(own.confirmed() < version);
+  all.pass(1'000);
+  CHECK(own.confirmed() >= version);
+}
+
 TEST_CASE("callers that cannot reach each other do not delay a hand-over") {
   placed_nodes all = caller_and_two_hosts();
   all.broken = {{0, 3}, {3, 0}};
