@@ -229,7 +229,8 @@ placement_shell::stop_work keyed_group::router::prepare_stop() {
   if (!rules().has_successor() && rules().knows_hosts()) return none;
   if (leaving_) moves_.hurry();
   if (leaving_ && moves_.has_actors()) return actors;
-  const bool is_receiving = leaving_ && runs_here_ && !rules().own_keys().is_sealed();
+  // A sender that has paused routes by what it knew before, and so may still send to this node.
+  const bool is_receiving = leaving_ && runs_here_ && !rules().own_keys().is_known_to_all();
   const auto is_moving = [this](const known_queue& q) {
     return rules().route(q.first, now()).what == placement::destination::kind::moving;
   };

@@ -55,16 +55,20 @@ void key_list::observe(std::span<const placement_member> members, std::uint64_t 
            !std::ranges::binary_search(members, each.first, {}, &placement_member::node);
   });
   bool is_confirmed = view != 0;
+  is_known_to_all_ = is_confirmed;
   is_agreed_ = true;
   needs_time_ = false;
   confirmed_ = std::numeric_limits<std::uint64_t>::max();
   for (const placement_member& m : members) {
     sender& s = senders_[m.node];
-    if (!counts(s, m) || is_skipped(m)) continue;
+    if (!counts(s, m)) continue;
+    const bool knows_view =
+        s.view == view || (s.waited >= patience_ms && s.version >= view_version_);
+    is_known_to_all_ = is_known_to_all_ && knows_view && s.version >= held_version_;
+    if (is_skipped(m)) continue;
     confirmed_ = std::min(confirmed_, s.version);
-    if (s.view == view) continue;
-    is_agreed_ = false;
-    is_confirmed = is_confirmed && s.waited >= patience_ms && s.version >= view_version_;
+    is_agreed_ = is_agreed_ && s.view == view;
+    is_confirmed = is_confirmed && knows_view;
   }
   is_sealed_ = is_sealed_ || is_confirmed;
   bool has_news = false;

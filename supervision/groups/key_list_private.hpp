@@ -46,6 +46,8 @@ class key_list {
   /// All senders route by this version of the list, or by a later one.
   std::uint64_t confirmed() const noexcept { return confirmed_; }
   bool is_sealed() const noexcept { return is_sealed_; }
+  /// All senders have confirmed the view and each held key, including those that the seal skips.
+  bool is_known_to_all() const noexcept { return is_known_to_all_; }
   /// All senders that count have this node's view.
   bool is_agreed() const noexcept { return is_agreed_; }
   bool needs_time() const noexcept { return needs_time_; }
@@ -69,7 +71,7 @@ class key_list {
   std::deque<std::uint64_t> departures_;  ///< the versions at which keys have gone
   std::uint64_t life_ = 0, view_ = 0;
   std::uint64_t version_ = 1, view_version_ = 0, held_version_ = 0, confirmed_ = 0;
-  bool is_sealed_ = false, is_agreed_ = false, needs_time_ = false;
+  bool is_sealed_ = false, is_known_to_all_ = false, is_agreed_ = false, needs_time_ = false;
 };
 
 }  // namespace coppice::detail
