@@ -12,7 +12,6 @@ template struct wire_record<terminate_child>;
 template struct wire_record<restart_child>;
 template struct wire_record<delete_child>;
 template struct wire_record<stored_message>;
-template struct wire_record<backlog_notice>;
 template struct wire_record<placement_check>;
 template struct wire_record<transfer_page>;
 

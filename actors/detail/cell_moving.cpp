@@ -209,12 +209,12 @@ void cell::fail_pending_requests() {
 }
 
 void cell::warn_of_losses(const exit_reason& why) noexcept {
+  const auto is_stranded = [](const node& x) {
+    return x.type->kind == node_kind::event && !can_travel(x) &&
+           !is_library_type(x.type->event->type_name);
+  };
   std::size_t stranded = 0;
-  for (node* x = take_messages([](const node& each) {
-         return each.type->kind == node_kind::event && !can_travel(each) &&
-                !is_library_type(each.type->event->type_name);
-       });
-       x; ++stranded)
+  for (node* x = take_messages(is_stranded); x; ++stranded)
     drop_unhandled(std::exchange(x, x->next), *this);
   std::string lost;
   const auto add = [&lost](std::size_t count, std::string_view what) {

@@ -94,6 +94,8 @@ struct node_type {
   void (*on_postponed)(const node*, bool is_postponed) noexcept = nullptr;
   /// The size of the envelope and of what its event owns, for the mailbox reserve. May be null.
   std::size_t (*bytes)(const node*) noexcept = nullptr;
+  /// In a `sent_on` record: the one for an event that has waited in the group, which names itself.
+  const node_type* held = nullptr;
 
   bool counted() const noexcept { return kind <= node_kind::request; }
 };
@@ -164,7 +166,16 @@ struct event_node : traced_node, pool_allocated {
     else return nullptr;
   }
 
-  static const node_type as_sent_on;
+  static const node_type as_sent_on, as_held;
+  static constexpr node_type forwarded(const node_type* itself) {
+    return {.destroy = &discard,
+            .event = &event_type_of<E>,
+            .kind = node_kind::event,
+            .weight = can_weigh<E>() ? &kept : nullptr,
+            .sent_on = itself,
+            .bytes = &bytes,
+            .held = &as_held};
+  }
   static constexpr const node_type* sent_on() {
     if constexpr (keyed_event<E> || !wire_name<E>().empty()) return &as_sent_on;
     else return nullptr;
@@ -178,12 +189,9 @@ struct event_node : traced_node, pool_allocated {
 };
 
 template <class E>
-constinit const node_type event_node<E>::as_sent_on{.destroy = &discard,
-                                                    .event = &event_type_of<E>,
-                                                    .kind = node_kind::event,
-                                                    .weight = can_weigh<E>() ? &kept : nullptr,
-                                                    .sent_on = &as_sent_on,
-                                                    .bytes = &bytes};
+constinit const node_type event_node<E>::as_sent_on = forwarded(&as_sent_on);
+template <class E>
+constinit const node_type event_node<E>::as_held = forwarded(&as_held);
 
 /// An end notice or exit message: it does not count against capacity, and only the incarnation
 /// it was meant for sees it.
@@ -218,6 +226,7 @@ struct call_mark {
   std::shared_ptr<attempt> delivery{};  ///< null: no delivery
   std::shared_ptr<const original_message> original{};  ///< null: this build knows all its fields
   bool repeated = false;  ///< another node may still hold a copy of this call
+  bool was_held = false;  ///< it has waited in its sender's group
 
   bool is_sent_on() const noexcept { return number != 0; }  ///< by a group
   /// What stays with the message when a group or a guard passes it on.
@@ -341,6 +350,29 @@ struct request : traced_node {
  private:
   std::uintptr_t to_ = 0;  ///< a counted cell*, or a sink with bit 0 set
 };
+
+/// Whether a message comes from the same group or channel on another node.
+enum class forwarding : std::uint8_t {
+  none,
+  direct,
+  /// It has waited in that group. Such messages arrive in a burst that their sender has not caused,
+  /// so the limits of the mailbox do not apply to them.
+  held,
+};
+
+inline forwarding forwarding_of(const node& x) noexcept {
+  using enum forwarding;
+  if (x.type->kind != node_kind::request)
+    return x.type->sent_on != x.type ? none : x.type->held == x.type ? held : direct;
+  const call_mark* const mark = static_cast<const request&>(x).mark();
+  return !mark || !mark->is_sent_on() ? none : mark->was_held ? held : direct;
+}
+
+/// Marks a one-way message as forwarded. Its record must have a `sent_on`.
+inline void mark_forwarded(node& x, bool was_held) noexcept {
+  const node_type* const forwarded = x.type->sent_on;
+  x.type = was_held && forwarded->held ? forwarded->held : forwarded;
+}
 
 template <class E>
 struct request_node : request, pool_allocated {

@@ -88,8 +88,9 @@ class keyed_client_router final : public keyed_group {
         routed_(std::move(routed)) {}
 
   dispatch_result take(node* x) {
-    if (is_singleton_) return keyed_group::take("0", x, false);
-    if (auto key = routed_->key_in(*x)) return keyed_group::take(std::move(*key), x, false);
+    if (is_singleton_) return keyed_group::take("0", x, forwarding::none);
+    if (auto key = routed_->key_in(*x))
+      return keyed_group::take(std::move(*key), x, forwarding::none);
     take_for_routing(*x, *cell_);
     refuse_unrouted(x, *cell_,
                     error{errc::unknown_event,

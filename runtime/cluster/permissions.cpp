@@ -50,7 +50,6 @@ bool permissions::allow(const std::vector<std::string>& roles, std::string_view 
   }
   // A group checks for itself that these come from one of its members, or of its hosts.
   if (event == "coppice.placement" || event == "coppice.transfer") return true;
-  if (event == "coppice.backlog") return true;  // it only makes room for permitted messages
   if (event == "coppice.adopt") return true;  // it only makes a queue read the store
   if (event == "coppice.appended") return true;  // and this the followers of a journal
   // The name of the event inside a `coppice.deliver` is checked when it arrives.

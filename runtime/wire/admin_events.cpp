@@ -13,8 +13,8 @@ bool needs_admin_role(std::string_view path, std::string_view event) noexcept {
   if (path.starts_with("/coppice.")) return true;
   for (const std::string_view unprivileged :
        {"coppice.adopt", "coppice.appended", "coppice.watch", "coppice.link", "coppice.deliver",
-        "coppice.queue", "coppice.stray", "coppice.stream", "coppice.placement", "coppice.transfer",
-        "coppice.backlog"})
+        "coppice.queue", "coppice.stray", "coppice.stream", "coppice.placement",
+        "coppice.transfer"})
     if (event == unprivileged) return false;
   return event.starts_with("coppice.");
 }

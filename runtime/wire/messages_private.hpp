@@ -92,7 +92,7 @@ struct event_schema {
 /// What follows an event on the wire.
 struct route {
   bool present = false;
-  bool sent_on = false;  ///< of a one-way event
+  detail::forwarding forwarded = detail::forwarding::none;  ///< of a one-way event
   detail::call_mark mark{};  ///< of a request, without `delivery` and `original`
   detail::tick timeout = 0;  ///< of a delivery; 0: it is not one
   detail::delivery_progress progress{};

@@ -7,17 +7,22 @@
 #include <coppice/actors/detail/gap_listener.hpp>
 
 #include <algorithm>
+#include <utility>
 
 namespace coppice::wire {
 
 namespace {
 
-constexpr std::size_t call_fields = 3, partition_fields = 6, attempt_fields = 9;
+using detail::forwarding;
+
+constexpr std::size_t call_fields = 3, partition_fields = 6, attempt_fields = 10;
+/// The route of a one-way event is its `forwarding`, or this number.
+constexpr std::uint8_t after_gap = 3;
 
 void write_mark(detail::writer& to, const detail::call_mark& mark) {
-  const std::size_t fields = mark.delivery || mark.repeated          ? attempt_fields
-                             : mark.lane.empty() && mark.key.empty() ? call_fields
-                                                                     : partition_fields;
+  const std::size_t fields = mark.delivery || mark.repeated || mark.was_held ? attempt_fields
+                             : mark.lane.empty() && mark.key.empty()         ? call_fields
+                                                                             : partition_fields;
   to.array(fields);
   to.unsigned_integer(mark.number);
   to.unsigned_integer(mark.oldest);
@@ -28,6 +33,7 @@ void write_mark(detail::writer& to, const detail::call_mark& mark) {
   to.text(mark.key);
   if (fields == partition_fields) return;
   to.boolean(mark.repeated);
+  to.boolean(mark.was_held);
   to.integer(mark.delivery ? mark.delivery->timeout : 0);
   if (mark.delivery) detail::encode(to, mark.delivery->progress);
   else to.array(0);
@@ -46,11 +52,20 @@ bool read_mark(detail::reader& from, route& into) {
     return false;
   if (fields < attempt_fields) return skip_rest(from, fields - partition_fields);
   std::int64_t timeout = 0;
-  if (!from.boolean(mark.repeated) || !from.integer(timeout) ||
+  if (!from.boolean(mark.repeated) || !from.boolean(mark.was_held) || !from.integer(timeout) ||
       !detail::decode(from, into.progress))
     return false;
   into.timeout = std::clamp<std::int64_t>(timeout, 0, detail::longest_wait.count());
   return skip_rest(from, fields - attempt_fields);
+}
+
+bool read_forwarding(detail::reader& from, route& into) {
+  std::uint8_t number = 0;
+  if (!get_number(from, number)) return false;
+  if (number > after_gap) return from.fail("a route is unknown");
+  into.follows_gap = number == after_gap;
+  into.forwarded = into.follows_gap ? forwarding::direct : forwarding{number};
+  return true;
 }
 
 }  // namespace
@@ -58,9 +73,9 @@ bool read_mark(detail::reader& from, route& into) {
 void put_route(detail::writer& to, const detail::node& x,
                const std::optional<event_schema>& schema) {
   if (x.type->kind != detail::node_kind::request) {
-    const bool sent_on = x.type->sent_on == x.type;
-    if (sent_on || schema) to.boolean(sent_on);
-    if (!schema && x.type->fingerprint == detail::follows_gap_mark) to.boolean(true);
+    const forwarding how = forwarding_of(x);
+    if (x.type->fingerprint == detail::follows_gap_mark) to.unsigned_integer(after_gap);
+    else if (how != forwarding::none || schema) to.unsigned_integer(std::to_underlying(how));
   } else if (const auto* const mark = static_cast<const detail::request&>(x).mark();
              mark && (mark->is_sent_on() || !mark->lane.empty() || mark->delivery)) {
     write_mark(to, *mark);
@@ -74,14 +89,12 @@ void put_route(detail::writer& to, const detail::node& x,
 
 bool get_route(detail::reader& from, bool of_request, route& into) {
   if (from.at_end()) return true;
-  if (!(of_request ? read_mark(from, into) : from.boolean(into.sent_on))) return false;
+  if (!(of_request ? read_mark(from, into) : read_forwarding(from, into))) return false;
   into.present = true;
   // Anything else here is from a later release.
   detail::reader rest = from;
   if (event_schema schema; !rest.at_end() && rest.text(schema.shape) && rest.text(schema.names))
     into.schema = schema;
-  if (bool mark = false; into.sent_on && !from.at_end() && detail::reader{from}.boolean(mark))
-    into.follows_gap = mark;
   return true;
 }
 
@@ -90,7 +103,8 @@ void apply_route(route& found, detail::node& x, std::string_view peer) {
   found.mark.from = peer;
   if (x.type->kind == detail::node_kind::request)
     detail::put_mark(static_cast<detail::request&>(x), found.mark);
-  else if (found.sent_on && x.type->sent_on) x.type = x.type->sent_on;
+  else if (found.forwarded != forwarding::none && x.type->sent_on)
+    mark_forwarded(x, found.forwarded == forwarding::held);
 }
 
 }  // namespace coppice::wire

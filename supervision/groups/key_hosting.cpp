@@ -33,18 +33,18 @@ const node_type lease_news::type_record{&discard, nullptr, node_kind::control};
 
 // ---- forwarded messages -------------------------------------------------------------------------
 
-void keyed_group::router::accept(std::string&& key, node* x) {
+void keyed_group::router::accept(std::string&& key, node* x, bool was_held) {
   const bool is_request = x->type->kind == node_kind::request;
   if (!accepts(key, is_request)) {
-    if (!is_request) return take_event(std::move(key), x);
+    if (!is_request) return take_event(std::move(key), x, was_held);
     return refuse(static_cast<request*>(x), errc::moved,
                   leaving_ ? "the node is being drained" : "the key has moved to another node");
   }
   // The key is needed afterwards only for a second instance.
   if (!moves_.contains(key) && !group_.limits_.alone &&
       (group_.all_.contains(key) || !rules().is_foreign(key, now())))
-    return group_.serve(std::move(key), x);
-  group_.serve(std::string{key}, x);
+    return group_.serve(std::move(key), x, was_held);
+  group_.serve(std::string{key}, x, was_held);
   note_forwarded(key);
 }
 

@@ -24,6 +24,7 @@ void keyed_group::router::wait(routed_request&& x) {
   if (!x.call->has_number() && !budget_.fits(*x.what))
     return refuse_as_full(budget_.refusal_of(*x.what), budget_.kind_of_refusal(*x.what));
   const std::shared_ptr<pending_ask> call = x.call;
+  call->note_wait();
   wait_budget::share weight = budget_.take(weight_of(*x.what));
   enqueue(call->key(), call->order(), {std::move(x), nullptr, now(), std::move(weight)});
 }
@@ -59,22 +60,10 @@ bool keyed_group::router::serve_event(const std::string& key, waiting_message& x
   if (is_refusing() || (to.what == no_host && now() - x.since >= event_wait_for_host_ms))
     discard(x.event, dead_letter_reason::stopped, *group_.cell_);
   else if (to.what != send || group_.cell_->state() == cell_state::stopping) return false;
-  else forward_event(key, x.event, to.node);
+  else if (to.node == placement::here) group_.serve(std::string{key}, x.event, true);
+  else forward_event(x.event, to.node, true);
   held_reserve_.settle(--held_events_, max_held_events);
   return true;
-}
-
-/// The queue's first message has just left.
-void keyed_group::router::announce_backlog(known_queue& q) {
-  std::uint32_t& announced = q.second.announced;
-  if (announced > 0) return void(--announced);
-  if (q.second.messages.size() == 1) return;
-  const placement::destination to = rules().route(q.first, now());
-  if (to.what != placement::destination::kind::send) return;
-  announced = static_cast<std::uint32_t>(q.second.messages.size() - 1);
-  backlog_notice notice{q.first, announced};
-  if (to.node == placement::here) group_.on(notice);
-  else placed_.group_on(to.node)->admit(new event_node<backlog_notice>(std::move(notice)));
 }
 
 /// A request fails just before its caller's deadline, so that the caller learns the reason.
@@ -99,14 +88,12 @@ void keyed_group::router::serve(const std::string& key, bool has_new_route) {
     auto& [order, x] = *q.messages.begin();
     if (x.event) {
       if (!serve_event(found->first, x)) break;
-      announce_backlog(*found);
       continue;
     }
     const tick until = x.what->until;
     if (std::exchange(has_new_route, false)) x.call->end_backoff();
     if (until - 1 <= now() || (is_refusing() && !x.call->is_uncertain())) give_up_waiting(x);
     else if (x.call->backoff_until() > now() || !send(x)) break;
-    else announce_backlog(*found);
     deadlines_.erase({until, order});
   }
   if (!q.messages.empty()) return plan_retry(*found);

@@ -56,7 +56,7 @@ keyed_group::router::~router() {
       if (!x.event)
         give_up(std::move(x), errc::stopped,
                 make_cause("the group ended while the request was waiting", group_.path()));
-      else if (has_node && route.node != placement::here) forward_event(key, x.event, route.node);
+      else if (has_node && route.node != placement::here) forward_event(x.event, route.node, true);
       else discard(x.event, dead_letter_reason::stopped, *group_.cell_);
     }
   }
@@ -68,7 +68,8 @@ void keyed_group::router::refuse(request* x, errc code, std::string why) const {
 
 // ---- incoming events ----------------------------------------------------------------------------
 
-void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
+void keyed_group::router::take(std::string&& key, node* x, forwarding how) {
+  const bool sent_on = how != forwarding::none;
   const bool asks = x->type->kind == node_kind::request;
   if (asks && wrong_store_)
     return refuse(static_cast<request*>(x), errc::unreachable,
@@ -79,16 +80,16 @@ void keyed_group::router::take(std::string&& key, node* x, bool sent_on) {
     if (asks) return refuse(static_cast<request*>(x), errc::unreachable, held_back_refusal);
     return discard(x, dead_letter_reason::stopped, *group_.cell_);
   }
-  if (sent_on) accept(std::move(key), x);
+  if (sent_on) accept(std::move(key), x, how == forwarding::held);
   else if (asks) take_request(std::move(key), static_cast<request*>(x));
-  else take_event(std::move(key), x);
+  else take_event(std::move(key), x, false);
 }
 
-void keyed_group::router::take_event(std::string&& key, node* x) {
+void keyed_group::router::take_event(std::string&& key, node* x, bool was_held) {
   if (!is_waiting(key))
     if (const auto to = rules().route(key, now()); to.what == route_kind::send) {
-      if (to.node == placement::here) return group_.serve(std::move(key), x);
-      return forward_event(key, x, to.node);
+      if (to.node == placement::here) return group_.serve(std::move(key), x, was_held);
+      return forward_event(x, to.node, was_held);
     }
   if (!budget_.fits(weight_of(*x)) ||
       (held_events_ >= max_held_events && !held_reserve_.admits(*group_.cell_->home().reserve, *x)))
@@ -97,9 +98,8 @@ void keyed_group::router::take_event(std::string&& key, node* x) {
   enqueue(key, ++order_, {{}, x, now(), budget_.take(weight_of(*x))});
 }
 
-void keyed_group::router::forward_event(const std::string& key, node* x, std::uint32_t to) {
-  if (to == placement::here) return group_.serve(std::string{key}, x);
-  x->type = x->type->sent_on;
+void keyed_group::router::forward_event(node* x, std::uint32_t to, bool was_held) {
+  mark_forwarded(*x, was_held);
   placed_.group_on(to)->send(x);
 }
 
@@ -110,11 +110,11 @@ void keyed_group::router::take_request(std::string&& key, request* x) {
   if (!tracked && !is_waiting(key))
     if (const auto to = rules().route(key, now());
         to.what == route_kind::send && to.node == placement::here && !pending_->has(key))
-      return group_.serve(std::move(key), x);
+      return group_.serve(std::move(key), x, false);
   // An actor that is ending waits for its children, so they must not wait for its move.
   if (const auto local = durable_ || !x->held ? group_.all_.end() : group_.all_.find(key);
       local != group_.all_.end() && local->second.leaving && is_callback(*x, *local->second.actor))
-    return group_.serve(std::move(key), x);
+    return group_.serve(std::move(key), x, false);
   if (!add_asker_to_chain(x, *group_.cell_)) return;
   routed_request ask{x};
   ask.call =
@@ -132,6 +132,7 @@ moving_item keyed_group::router::adopt(const std::string& key, request* x) {
   routed_request ask{x};
   ask.call = std::make_shared<pending_ask>(pending_, key, order_, context_.node, x->mark());
   ask.call->tells_key();
+  ask.call->note_wait();
   enqueue(key, order_, {std::move(ask), nullptr, now()});
   return placeholder;
 }
@@ -158,7 +159,7 @@ bool keyed_group::router::send(routed_request& x) {
   // Only durable actors remember request ids across restarts of this node.
   x.call->goes_to(to, !is_new ? 0 : durable_ ? ++last : x.call->order(), now());
   begin_forwarding(x, ledger_, to, durable_);
-  if (to == placement::here) group_.serve(std::string{key}, x.what);
+  if (to == placement::here) group_.serve(std::string{key}, x.what, x.call->mark().was_held);
   else if (is_new) placed_.group_on(to)->send(x.what);
   else placed_.group_on(to)->admit(x.what);
   return true;

@@ -35,7 +35,7 @@ class keyed_group::router final : placement_shell::owner {
   router(keyed_group& of, bool runs_here, bool durable);
   ~router() override;
 
-  void take(std::string&& key, node* x, bool sent_on);
+  void take(std::string&& key, node* x, forwarding how);
   void came_back(routed_request&& x, std::size_t from_place);
   /// Retries the messages that have waited for a reply.
   void on_replies();
@@ -86,7 +86,6 @@ class keyed_group::router final : placement_shell::owner {
   struct key_queue {
     std::map<std::uint64_t, waiting_message> messages;  ///< by order
     std::uint32_t rounds = 0;  ///< attempts without progress
-    std::uint32_t announced = 0;  ///< how many of them a `backlog_notice` has covered
     std::pair<tick, std::uint64_t> retry{};  ///< its place in `retries_`
   };
   using known_queue = std::pair<const std::string, key_queue>;
@@ -101,10 +100,10 @@ class keyed_group::router final : placement_shell::owner {
     return !queues_.empty() && queues_.contains(key);
   }
 
-  void take_event(std::string&& key, node* x);
+  void take_event(std::string&& key, node* x, bool was_held);
   void take_request(std::string&& key, request* x);
   bool send(routed_request& x);
-  void forward_event(const std::string& key, node* x, std::uint32_t to);
+  void forward_event(node* x, std::uint32_t to, bool was_held);
   void refuse(request* x, errc code, std::string why) const;
   std::string why_none(const std::string& key);
 
@@ -114,7 +113,6 @@ class keyed_group::router final : placement_shell::owner {
   void serve(const std::string& key, bool has_new_route);
   void serve_all();
   bool serve_event(const std::string& key, waiting_message& x);
-  void announce_backlog(known_queue& q);
   void give_up_waiting(waiting_message& x);
   void plan_retry(known_queue& q);
   void set_alarm();
@@ -125,7 +123,7 @@ class keyed_group::router final : placement_shell::owner {
   placement_shell::stop_work prepare_stop() override;
   bool runs(const std::string& key) override;
   void on_duplicate(const std::string& key) override { moves_.on_duplicate(key); }
-  void accept(std::string&& key, node* x);
+  void accept(std::string&& key, node* x, bool was_held);
   bool accepts(const std::string& key, bool is_request);
   void report_start(singleton_progress::outcome start);
   void review();

@@ -99,7 +99,7 @@ bool keyed_group::is_valid_key(const std::string& key) const noexcept {
                             : !key.empty() && key.size() <= max_actor_key_bytes;
 }
 
-dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
+dispatch_result keyed_group::take(std::string&& key, node* x, forwarding how) {
   if (x->type->kind == node_kind::request) {
     cell_->detach_in_hand();
     static_cast<request*>(x)->stage = request_stage::waiting;
@@ -115,17 +115,16 @@ dispatch_result keyed_group::take(std::string&& key, node* x, bool sent_on) {
     refuse(x, errc::later,
            "the queue's node and the consumer's node run builds in which the event has different "
            "keys; the message waits until they agree");
-  else if (!router_) serve(std::move(key), x);
-  else router_->take(std::move(key), x, sent_on);
+  else if (!router_) serve(std::move(key), x, false);
+  else router_->take(std::move(key), x, how);
   return dispatch_result::kept;
 }
 
 dispatch_result keyed_group::take(request_node<stored_message>* x) {
-  const call_mark* const mark = x->mark();
-  return take(limits_.alone ? "0" : std::string{x->value.to}, x, mark && mark->is_sent_on());
+  return take(limits_.alone ? "0" : std::string{x->value.to}, x, forwarding_of(*x));
 }
 
-void keyed_group::serve(std::string&& key, node* x) {
+void keyed_group::serve(std::string&& key, node* x, bool was_held) {
   if (key_buffer* const held = find_buffer(key); held && held->is_kept) [[unlikely]] {
     if (!held->fill(x)) held->add({.message = x});
     return;
@@ -147,7 +146,7 @@ void keyed_group::serve(std::string&& key, node* x) {
     if (which && which->is_sent_on() && context_of(*cell_).rules.one_place_at_a_time &&
         !arrives_in_order(*e, *which))
       return refuse(x, errc::moved, "an earlier request for this key is still in flight");
-    if (!hold(*e, x)) give(*e, x, false);
+    if (!hold(*e, x, was_held)) give(*e, x, was_held);
   } else {
     refuse(x, errc::limit,
            "the group has " + std::to_string(limits_.most) +
@@ -183,16 +182,17 @@ bool keyed_group::arrives_in_order(entry& e, const call_mark& which) {
   return true;
 }
 
-/// `was_held`: the group has accepted it earlier, so the mailbox's limits no longer apply.
 void keyed_group::give(entry& to, node* x, bool was_held) const {
-  if (was_held || to.backlog > 0 || to.announced > 0) [[unlikely]] {
-    if (to.announced > 0) --to.announced, was_held = true;
+  bool is_admitted = was_held;
+  if (was_held) [[unlikely]] {
+    to.backlog = to.actor->depth() + 1;
+  } else if (to.backlog > 0) [[unlikely]] {
     const std::uint32_t depth = to.actor->depth();
-    to.backlog = was_held ? depth + 1 : std::min(to.backlog, depth);
-    was_held = was_held || (to.backlog > 0 && supervises(to) &&
-                            depth - to.backlog < options_of(to.index).capacity);
+    to.backlog = std::min(to.backlog, depth);
+    is_admitted =
+        to.backlog > 0 && supervises(to) && depth - to.backlog < options_of(to.index).capacity;
   }
-  const auto deliver = [&] { return was_held ? to.actor->admit(x) : to.actor->send(x); };
+  const auto deliver = [&] { return is_admitted ? to.actor->admit(x) : to.actor->send(x); };
   ++to.uses;
   to.has_had_events = to.has_had_events || x->type->kind != node_kind::request;
   if (x->type->kind != node_kind::request) return deliver();

@@ -53,7 +53,7 @@ bool keyed_group::holds_messages(const entry& e) const {
 }
 
 /// False: the actor gets the message now.
-bool keyed_group::hold(entry& e, node* x) {
+bool keyed_group::hold(entry& e, node* x, bool was_held) {
   key_buffer* const earlier = find_buffer(*e.key);
   if (!earlier && !holds_messages(e)) [[likely]]
     return false;
@@ -66,7 +66,7 @@ bool keyed_group::hold(entry& e, node* x) {
   key_buffer& held = earlier ? *earlier : buffer_of(*e.key);
   const bool has_room = held.has_room(*x, e.actor->mailbox_kib());
   // A pause that is full ends instead, and the messages of a transfer do not count.
-  if (!has_room && !e.is_paused && !blocked_.contains(*e.key) &&
+  if (!has_room && !was_held && !e.is_paused && !blocked_.contains(*e.key) &&
       !(weight_of(*x) == 0 && e.actor->has_elastic_mailbox() &&
         held.reserve.admits(*cell_->home().reserve, *x))) {
     refuse(x, errc::overloaded,
@@ -117,11 +117,6 @@ void keyed_group::flush(const std::string& key) {
 
 void keyed_group::expire_placeholders() {
   for (const std::string& key : std::exchange(blocked_, {})) flush(key);
-}
-
-void keyed_group::on(const backlog_notice& notice) {
-  if (const auto found = all_.find(notice.key); found != all_.end())
-    found->second.announced += notice.messages;
 }
 
 // ---- transfers ----------------------------------------------------------------------------------

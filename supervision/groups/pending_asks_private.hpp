@@ -85,6 +85,8 @@ class pending_ask {
   bool has_number() const noexcept { return mark_.number != 0; }
   /// Includes the key in the mark, for the receiver.
   void tells_key() noexcept { mark_.key = key(); }
+  /// Records that the request waits in the group; see `forwarding::held`.
+  void note_wait() noexcept { mark_.was_held = true; }
   /// Whether the request may have been executed.
   bool is_uncertain() const noexcept { return uncertain_; }
   /// Whether an earlier attempt may have been committed. One that its actor rolled back was not.

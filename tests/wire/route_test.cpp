@@ -102,8 +102,8 @@ TEST_CASE("a delivery appends its timeout and progress, and a newer event its sc
   writer to{sent};
   put_route(to, x, coppice::wire::event_schema{"{s}", "ab"});
   CHECK(sent ==
-        bytes({0x99, 0, 0,    0,    0xa3, 'q', '/', '7', 20,   0xa0, 0xc2, 100, 0x97, 4,   5,
-               6,    7, 0x91, 0x92, 8,    9,   10,  11,  0xa3, '{',  's',  '}', 0xa2, 'a', 'b'}));
+        bytes({0x9a, 0, 0,    0,    0xa3, 'q', '/', '7', 20,   0xa0, 0xc2, 0xc2, 100,  0x97, 4,  5,
+               6,    7, 0x91, 0x92, 8,    9,   10,  11,  0xa3, '{',  's',  '}',  0xa2, 'a',  'b'}));
   reader from{sent, 1'000};
   coppice::wire::route found;
   REQUIRE(get_route(from, true, found));
@@ -129,10 +129,27 @@ TEST_CASE("without that an ask is an ordinary one, and what is appended later is
   answer_failed(x, coppice::errc::failed, nullptr);
 }
 
-TEST_CASE("an event without an answer says only that it was sent on") {
+TEST_CASE("a one-way event says whether it was forwarded, and whether it has waited") {
   event_node<look> x{look{"a"}};
   CHECK(route_of(x).empty());
-  REQUIRE(read(bytes({0xc3}), x));
-  CHECK(x.type == &event_node<look>::as_sent_on);
-  CHECK(route_of(x) == bytes({0xc3}));
+  REQUIRE(read(bytes({1}), x));
+  CHECK(forwarding_of(x) == forwarding::direct);
+  CHECK(route_of(x) == bytes({1}));
+  REQUIRE(read(bytes({2}), x));
+  CHECK(forwarding_of(x) == forwarding::held);
+  CHECK(route_of(x) == bytes({2}));
+  CHECK_FALSE(read(bytes({4}), x));
+}
+
+TEST_CASE("a request says whether it has waited in its sender's group") {
+  carrier c{{.from = "alpha", .number = 3, .oldest = 2, .after = 1, .was_held = true}};
+  request_node<look> x{look{"a"}};
+  x.from(&c);
+  const auto sent = route_of(x);
+  CHECK(sent == bytes({0x9a, 3, 2, 1, 0xa0, 0, 0xa0, 0xc2, 0xc3, 0, 0x90}));
+  auto* const there = new request_node<look>{look{"a"}};
+  there->from(&c);
+  REQUIRE(read(sent, *there));
+  CHECK(forwarding_of(*there) == forwarding::held);
+  answer_failed(there, coppice::errc::failed, nullptr);
 }

@@ -72,15 +72,6 @@ struct transfer_page {
   using reply = done;
 };
 
-/// Follows the first of the messages that a sender has held for a key. They arrive at once, so the
-/// others do not count against the limits of its actor's mailbox.
-struct backlog_notice {
-  static constexpr std::string_view name = "coppice.backlog";
-  std::string key;
-  std::uint32_t messages = 0;
-};
-
-extern template struct wire_record<backlog_notice>;
 extern template struct wire_record<placement_check>;
 extern template struct wire_record<transfer_page>;
 

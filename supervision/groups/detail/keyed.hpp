@@ -87,7 +87,7 @@ template <template <class...> class List>
 struct with_reopen {
   template <class... Es>
   using type = List<Es..., reopen, group_peers, interleaved<get_group_state>, placement_check,
-                    transfer_page, backlog_notice>;
+                    transfer_page>;
 };
 
 /// Specialised by the queue module.
@@ -142,11 +142,10 @@ class keyed_group : public supervisor {
   group_state on(const get_group_state&);
   host_report on(const placement_check& check);
   result<done> on(const transfer_page& page);
-  void on(const backlog_notice& notice);
   void child_report(control_node& report);
 
-  /// Routes an event. `sent_on`: the group on another node has forwarded it.
-  dispatch_result take(std::string&& key, node* x, bool sent_on);
+  /// Routes an event.
+  dispatch_result take(std::string&& key, node* x, forwarding how);
   dispatch_result take(request_node<stored_message>* x);
   /// Whether the key's actor runs on this node, or would.
   bool serves(const std::string& key);
@@ -174,7 +173,6 @@ class keyed_group : public supervisor {
     std::uint64_t uses = 0;
     /// The part of its mailbox that a buffer has caused, and that no limit counts.
     std::uint32_t backlog = 0;
-    std::uint32_t announced = 0;  ///< the messages of a `backlog_notice` that are still to come
     bool leaving = false;  ///< it is being passivated, or moves
     bool is_paused = false;  ///< see `hand_over`
     bool has_had_events = false;  ///< one-way messages
@@ -187,7 +185,8 @@ class keyed_group : public supervisor {
   };
 
   bool is_valid_key(const std::string& key) const noexcept;
-  void serve(std::string&& key, node* x);
+  /// `was_held`: a group has accepted it earlier, so the mailbox's limits no longer apply.
+  void serve(std::string&& key, node* x, bool was_held);
   entry* find_or_make(std::string&& key, bool ignores_capacity = false);
   void give(entry& to, node* x, bool was_held) const;
   void remake(entry& e);
@@ -215,7 +214,7 @@ class keyed_group : public supervisor {
 
   // What waits for a key's actor: keyed_buffers.cpp.
   bool holds_messages(const entry& e) const;
-  bool hold(entry& e, node* x);
+  bool hold(entry& e, node* x, bool was_held);
   key_buffer* find_buffer(const std::string& key) const;
   key_buffer& buffer_of(const std::string& key);
   std::list<moving_item> take_buffer(const std::string& key);
@@ -342,21 +341,21 @@ struct keyed_events {
     if constexpr (is_routed<E>) {
       const E* event = nullptr;
       const call_mark* mark = nullptr;
-      bool sent_on = false;
+      forwarding how = forwarding::none;
       std::string key;
       if (is_same_event(x->type->event, event_type_of<E>) && x->type->kind == node_kind::event) {
         event = &static_cast<event_node<E>*>(x)->value;
-        sent_on = x->type->sent_on == x->type;
+        how = forwarding_of(*x);
         x->type = &event_node<E>::type_record;
       }
       if constexpr (request_event<E>)
         if (has_record(*x, request_node<E>::as_request)) {
           event = &static_cast<request_node<E>*>(x)->value;
           mark = static_cast<request*>(x)->mark();
-          sent_on = mark && mark->is_sent_on();
-          if (sent_on) key = mark->key;
+          how = forwarding_of(*x);
+          if (how != forwarding::none) key = mark->key;
         }
-      if (event) outcome = group.take(key.empty() ? key_for(group, *event, mark) : key, x, sent_on);
+      if (event) outcome = group.take(key.empty() ? key_for(group, *event, mark) : key, x, how);
       return event;
     } else {
       return false;
