@@ -381,9 +381,13 @@ TEST_CASE("a sender that pauses while a durable actor's host stops loses no one-
       c.run.shut_down(host);
       c.run.advance(seed * 20ms);
       c.run.stall(0, 3s);
-      c.run.advance(10s);
+      c.run.advance(2'900ms);
+      constexpr int others = 200;  // a second instance on the old host would lose its conflicts
+      for (int i = 0; i < others; ++i, c.run.advance(1ms)) c.send(1 + host % 3, of, {"k"});
+      c.run.advance(7s);
       CHECK_FALSE(c.run[host].running());
-      CHECK(c.handled(sender) == numbers_below(1));
+      // The count includes `host_of`, the first job and this request.
+      CHECK(c.ask(0, of, {"k"}).value().count == 3 + others + 1);
       timed = {};
     }
 }
