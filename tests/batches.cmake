@@ -130,7 +130,7 @@ batch(simulation modes outbox overload contested_queue quarantine announcement d
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model hand_over
       ill_replicas false_alarm forwarder accessors connection_crashes outside memory_store
       testing_page)
-batch(simulation moving_work live_actors placement_stress queue_move keys_in_use)
+batch(simulation moving_work live_actors placement_stress queue_move keys_in_use paused_node)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers uploader progress alarm_table

@@ -62,7 +62,7 @@ bool keyed_group::router::accepts(const std::string& key, bool is_request) {
   // A partition that runs beside its owner would lose most conflicts, and then the message.
   if (!is_request && group_.limits_.always > 0)
     return rules().knows_hosts() && !rules().is_foreign(key, now());
-  if (durable_) return !is_request || !leaving_;
+  if (durable_) return !leaving_ || (!is_request && group_.all_.contains(key));
   if (group_.all_.contains(key) && !moves_.contains(key)) return true;
   // A sender with another view may be unable to reach the owner.
   return !rules().is_foreign(key, now()) || (!leaving_ && !own.is_agreed());
@@ -200,9 +200,9 @@ void keyed_group::router::review_partitions(bool is_scan_due) {
 }
 
 bool keyed_group::router::lets_depart(const std::string& key) {
-  // After a conflict, only the next incarnation can tell which messages the store has. So a
-  // partition stays on its owner, even while its previous host still lists it.
-  if (!rules().is_foreign(key, now())) return !group_.limits_.alone || moves_.contains(key);
+  // After a conflict, only the next incarnation can tell which messages the store has. So a durable
+  // actor stays unless its key is foreign, even if this node does not serve it yet.
+  if (!rules().is_foreign(key, now())) return durable_ || moves_.contains(key);
   if (!group_.limits_.alone && !moves_.contains(key) && rules().own_keys().is_sealed())
     moves_.add_unlisted(key, now());
   review_soon();

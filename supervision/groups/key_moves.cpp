@@ -156,7 +156,7 @@ bool keyed_group::key_moves::look_at(known_move& known, bool may_end) {
                  group_.router_->is_held_back() || !context.rules.wait_until_idle ||
                  (group_.limits_.alone && group_.router_->is_singleton_down())))
     return stop(known, e, true), true;
-  const bool is_due = m.due != 0 && now() >= m.due;
+  const bool is_due = m.must_go || (m.due != 0 && now() >= m.due);
   const bool is_idle = group_.is_itself_idle(e) && !detail::is_busy(*e.actor);
   // A parked actor cannot be asked, and a plain second instance must end.
   if (leaves && ((is_idle && e.actor->state() == cell_state::down) ||

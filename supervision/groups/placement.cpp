@@ -100,7 +100,9 @@ void placement::decide(tick now) {
       kind_ == placement_kind::replicas || kind_ == placement_kind::durable_keys;
   knows_hosts_ = knows_hosts_ || view_.has_met_peers ||
                  (is_choice_safe ? age_ >= short_meeting_ms : age_ > meeting_ms + poll_ms);
-  const auto routes = [this] { return std::tuple{digest_, is_settled_, candidates_}; };
+  const auto routes = [this] {
+    return std::tuple{digest_, is_settled_, candidates_, former_holders_.size()};
+  };
   const auto before = routes();
   rank_hosts();
   if (self().has_role) follow_probation(now);

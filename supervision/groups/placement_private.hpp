@@ -169,6 +169,7 @@ class placement {
   // Singletons: placement_singleton.cpp.
   const placement_member* find_holder() const;
   void follow_holder();
+  bool may_have_messages(std::uint32_t former_holder) const;
   void release_if_due();
   void claim_if_due(tick now);
   bool has_better_host() const;
@@ -209,6 +210,7 @@ class placement {
   bool has_retried_start_ = false;
   bool is_yielding_ = false;
   std::optional<placement_member> last_holder_;
+  std::set<std::uint32_t> former_holders_;  ///< those for which `may_have_messages` is true
   bool has_lost_holder_ = false;  ///< it has become unreachable without a hand-over
   tick vacant_for_ = 0, unserved_for_ = 0;  ///< this node, or any member, has had no holder
   bool is_any_unserved_ = false;

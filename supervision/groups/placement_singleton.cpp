@@ -121,9 +121,26 @@ bool placement::is_substitute(tick now) {
          owner_of({}, now) == here;
 }
 
+/// A sender that has paused can learn of the new holder before it has read the old one's list, and
+/// would then overtake its own earlier messages.
+bool placement::may_have_messages(std::uint32_t former_holder) const {
+  const auto m = std::ranges::find(view_.members, former_holder, &placement_member::node);
+  const host_reports::host* const said = reports_.find(former_holder);
+  if (!said || is_skipped(*m)) return false;
+  // A plain singleton's new holder has the lease, so the old one's claim is outdated.
+  const bool is_outdated = kind_ == placement_kind::plain_singleton && holds(*m) &&
+                           !m->is_suspect && m->bypass == bypass_level::none;
+  return is_outdated || said->announced > said->version;
+}
+
 void placement::follow_holder() {
   const placement_member* const holder = find_holder();
   const bool had_holder = !std::exchange(self().state.lacks_holder, knows_hosts_ && !holder);
+  if (last_holder_ && (!holder || holder->node != last_holder_->node))
+    former_holders_.insert(last_holder_->node);
+  std::erase_if(former_holders_, [this, holder](std::uint32_t node) {
+    return (holder && holder->node == node) || !may_have_messages(node);
+  });
   if (holder) {
     last_holder_ = *holder;
     vacant_for_ = 0;
@@ -190,7 +207,8 @@ placement::destination placement::route_to_singleton(tick now) {
   const bool is_durable = kind_ == placement_kind::durable_singleton;
   const bool is_holder_away = is_holder_bypassed();
   if (holder && !is_holder_away) {
-    if (holder->state.claim == singleton_claim::releasing) return {moving, holder->node};
+    if (holder->state.claim == singleton_claim::releasing || !former_holders_.empty())
+      return {moving, holder->node};
     if (holder->node == here) return {send};
     if (!is_skipped(*holder) && !reports_.find(holder->node)->knows_sender) return {meeting};
     if (!holder->is_drained && !is_avoided(holder->node, now)) return {send, holder->node};

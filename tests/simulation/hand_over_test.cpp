@@ -20,18 +20,6 @@ struct blocking_job {
   std::string id;
   static constexpr auto key = &blocking_job::id;
 };
-struct send_later {
-  ref<job> to;
-  millis delay{0};
-};
-/// After a pause, its timer can fire before its node has read what the other nodes have sent.
-class timed_sender : public actor<send_later> {
- public:
-  void on(const send_later& x) {
-    if (x.delay > 0ms) send_after(x.delay, send_later{x.to});
-    else send(x.to, job{"k", sender, 0});
-  }
-};
 class slot_keeper : public actor<kept_request, blocking_job> {
  public:
   slot_keeper(ref<slow_answer> source, std::uint32_t node)
@@ -361,35 +349,6 @@ TEST_CASE("no message is lost when a key's host and its sender stop while a thir
     c.run.advance(3s + seed * 7ms);
     CHECK(c.handled(sender) == numbers_below(6));
   }
-}
-
-TEST_CASE("a sender that pauses while a durable actor's host stops loses no one-way message") {
-  for (const kind of : {durable_keys, durable_singleton})
-    for (std::uint64_t seed = 1; seed <= 10; ++seed) {
-      CAPTURE(std::string{group_ids.at(of)});
-      CAPTURE(seed);
-      ref<send_later> timed;
-      const auto add_sender = [&timed](testing::simulated_node& n, children& top) {
-        if (n.index() == 0) timed = top.add<timed_sender>("timed");
-      };
-      cluster_of_groups c{{.seed = seed, .add = add_sender}};
-      c.start();
-      const std::size_t host = c.host_of(of, "k");
-      c.send(0, of, {.id = "k", .takes_ms = 300});  // the other groups finish their moves first
-      c.run.run_on(0, [&](auto& n) { n.run().send(timed, send_later{c.refs[0].at(of), 1s}); });
-      c.run.advance(10ms);
-      c.run.shut_down(host);
-      c.run.advance(seed * 20ms);
-      c.run.stall(0, 3s);
-      c.run.advance(2'900ms);
-      constexpr int others = 200;  // a second instance on the old host would lose its conflicts
-      for (int i = 0; i < others; ++i, c.run.advance(1ms)) c.send(1 + host % 3, of, {"k"});
-      c.run.advance(7s);
-      CHECK_FALSE(c.run[host].running());
-      // The count includes `host_of`, the first job and this request.
-      CHECK(c.ask(0, of, {"k"}).value().count == 3 + others + 1);
-      timed = {};
-    }
 }
 
 TEST_CASE("keys move while a caller that cannot reach one host keeps restarting") {
