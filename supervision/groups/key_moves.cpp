@@ -126,6 +126,12 @@ bool keyed_group::key_moves::may_leave(const move& m) const {
   return group_.router_->is_drained();
 }
 
+/// Whether the node is stopping, and its time for the drain has passed.
+bool keyed_group::key_moves::is_out_of_time() const {
+  const tick must_leave_at = context_of(*group_.cell_).must_leave_at;
+  return is_hurried_ || (must_leave_at != 0 && now() >= must_leave_at);
+}
+
 /// False: the key stays, and is no longer moving.
 bool keyed_group::key_moves::look_at(known_move& known, bool may_end) {
   auto& [key, m] = known;
@@ -150,11 +156,10 @@ bool keyed_group::key_moves::look_at(known_move& known, bool may_end) {
     --actors_;
     return false;
   }
-  const tick must_leave_at = context.must_leave_at;
   const bool leaves = m.must_go || (is_foreign && may_leave(m));
-  if (leaves && (is_hurried_ || (must_leave_at != 0 && now() >= must_leave_at) ||
-                 group_.router_->is_held_back() || !context.rules.wait_until_idle ||
-                 (group_.limits_.alone && group_.router_->is_singleton_down())))
+  if (leaves &&
+      (is_out_of_time() || group_.router_->is_held_back() || !context.rules.wait_until_idle ||
+       (group_.limits_.alone && group_.router_->is_singleton_down())))
     return stop(known, e, true), true;
   const bool is_due = m.must_go || (m.due != 0 && now() >= m.due);
   const bool is_idle = group_.is_itself_idle(e) && !detail::is_busy(*e.actor);
@@ -281,6 +286,9 @@ void keyed_group::key_moves::transfer_if_ready(known_move& known) {
 std::optional<std::uint32_t> keyed_group::key_moves::destination_of(const std::string& key) {
   if (group_.all_.contains(key)) return placement::here;  // a singleton has come back
   const placement::destination to = rules().route_transfer(key, now());
+  // If a claimant has to pass the messages on, later ones can overtake them.
+  if (to.what == placement::destination::kind::vacant && is_out_of_time())
+    return rules().claimant();
   if (to.what != placement::destination::kind::send) return std::nullopt;
   if (to.node == placement::here && !rules().own_keys().is_sealed()) return std::nullopt;
   return to.node;

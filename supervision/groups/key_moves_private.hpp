@@ -72,6 +72,7 @@ class keyed_group::key_moves final : transfers::owner {
   known_move& add(const std::string& key);
   void set_listing(known_move& m, key_listing as);
   bool look_at(known_move& m, bool may_end);
+  bool is_out_of_time() const;
   bool may_leave(const move& m) const;
   void apply_pause(move& m, entry& e, bool may_pause);
   void ask_if_idle(known_move& m, entry& e, bool is_due);

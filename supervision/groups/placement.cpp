@@ -331,13 +331,9 @@ placement::destination placement::route_onward(const std::string& key, tick now)
 
 placement::destination placement::route_transfer(const std::string& key, tick now) {
   using enum destination::kind;
-  destination to = route_onward(key, now);
-  if (to.what == moving && own_keys_.find(key) == key_listing::held) to = route_to_owner(key, now);
-  if (to.what != vacant || find_holder()) return to;
-  const auto next = std::ranges::find_if(view_.members, [](const placement_member& m) {
-    return m.state.claim == singleton_claim::waiting && m.is_host() && !m.is_suspect;
-  });
-  return next == view_.members.end() ? to : destination{send, next->node};
+  const destination to = route_onward(key, now);
+  const bool is_held_here = own_keys_.find(key) == key_listing::held;
+  return to.what == moving && is_held_here ? route_to_owner(key, now) : to;
 }
 
 placement::destination placement::route_to_owner(const std::string& key, tick now) {

@@ -92,9 +92,10 @@ class placement {
   destination route(const std::string& key, tick now);
   /// The same, whether or not this node lists the key.
   destination route_onward(const std::string& key, tick now);
-  /// For this node's transfer. Two hosts that both hold the key must not wait for each other, and a
-  /// singleton's messages do not wait for the next lease, because this node may be stopping.
+  /// For this node's transfer. Two hosts that both hold the key must not wait for each other.
   destination route_transfer(const std::string& key, tick now);
+  /// A node that waits for the lease of a vacant singleton. Another one may still get it.
+  std::optional<std::uint32_t> claimant() const;
   /// The node that gets the key once it has moved.
   std::optional<std::uint32_t> owner_of(std::string_view key, tick now);
   /// Whether an always-on actor should run on this node.

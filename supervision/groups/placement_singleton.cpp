@@ -70,6 +70,14 @@ const placement_member* placement::find_holder() const {
   return best;
 }
 
+std::optional<std::uint32_t> placement::claimant() const {
+  const auto found = std::ranges::find_if(view_.members, [](const placement_member& m) {
+    return m.state.claim == singleton_claim::waiting && m.is_host() && !m.is_suspect;
+  });
+  if (found == view_.members.end() || find_holder()) return std::nullopt;
+  return found->node;
+}
+
 void placement::release_if_due() {
   using enum singleton_claim;
   placement_state& own = self().state;

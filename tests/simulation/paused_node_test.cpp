@@ -91,6 +91,20 @@ TEST_CASE("a sender that pauses while a plain singleton moves keeps the order of
   }
 }
 
+TEST_CASE("a plain singleton's backlog keeps its order if two nodes compete for the lease") {
+  for (std::uint64_t seed = 110; seed <= 140; ++seed) {
+    CAPTURE(seed);
+    streaming_cluster c{{.seed = seed, .store = {.max_latency = 50ms}}};
+    const std::size_t host = c.host_of(plain_singleton), paused = 1 + ((host + seed % 2) % 3);
+    c.stream_from(paused, plain_singleton, 200, 10ms);
+    c.run.advance(10ms);
+    c.run.stall(paused, 900ms + seed * 2ms);  // another node claims it after 1 s
+    c.run.drain(host);
+    c.run.advance(4s);
+    CHECK(c.handled(static_cast<int>(paused) + 1) == numbers_below(200));
+  }
+}
+
 TEST_CASE("a substitute that is still loading when its singleton's host resumes delays no caller") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     CAPTURE(seed);
