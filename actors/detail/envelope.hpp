@@ -167,14 +167,14 @@ struct event_node : traced_node, pool_allocated {
   }
 
   static const node_type as_sent_on, as_held;
-  static constexpr node_type forwarded(const node_type* itself) {
+  static constexpr node_type forwarded(const node_type* itself, const node_type* held) {
     return {.destroy = &discard,
             .event = &event_type_of<E>,
             .kind = node_kind::event,
             .weight = can_weigh<E>() ? &kept : nullptr,
             .sent_on = itself,
             .bytes = &bytes,
-            .held = &as_held};
+            .held = held};
   }
   static constexpr const node_type* sent_on() {
     if constexpr (keyed_event<E> || !wire_name<E>().empty()) return &as_sent_on;
@@ -189,9 +189,9 @@ struct event_node : traced_node, pool_allocated {
 };
 
 template <class E>
-constinit const node_type event_node<E>::as_sent_on = forwarded(&as_sent_on);
+constinit const node_type event_node<E>::as_sent_on = forwarded(&as_sent_on, &as_held);
 template <class E>
-constinit const node_type event_node<E>::as_held = forwarded(&as_held);
+constinit const node_type event_node<E>::as_held = forwarded(&as_held, &as_held);
 
 /// An end notice or exit message: it does not count against capacity, and only the incarnation
 /// it was meant for sees it.

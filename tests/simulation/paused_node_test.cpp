@@ -23,29 +23,27 @@ class stream_sender : public actor<stream> {
   }
 };
 
-struct sender_refs {
-  std::map<std::size_t, ref<stream>> senders;
-};
-
-class streaming_cluster : sender_refs, public cluster_of_groups {
+class streaming_cluster : public cluster_of_groups {
  public:
-  explicit streaming_cluster(options given) : cluster_of_groups{with_senders(std::move(given))} {
+  explicit streaming_cluster(options given)
+      : cluster_of_groups{with_senders(std::move(given), this)} {
     start();
   }
-  ~streaming_cluster() { senders.clear(); }
 
   void stream_from(std::size_t node, kind to, int count, millis period, millis each_takes = 0ms) {
     const stream all{refs[node].at(to), static_cast<int>(node) + 1, count, period, each_takes};
-    REQUIRE(run.run_on(node, [&](auto& n) { n.run().send(senders[node], all); }));
+    REQUIRE(run.run_on(node, [&](auto& n) { n.run().send(senders_[node], all); }));
   }
 
  private:
-  options with_senders(options given) {
-    given.add = [this](testing::simulated_node& n, children& top) {
-      senders[n.index()] = top.add<stream_sender>("sender");
+  static options with_senders(options given, streaming_cluster* to) {
+    given.add = [to](testing::simulated_node& n, children& top) {
+      to->senders_[n.index()] = top.add<stream_sender>("sender");
     };
     return given;
   }
+
+  std::map<std::size_t, ref<stream>> senders_;  ///< no node starts before the constructor's body
 };
 
 void slow_links(testing::simulation_options& all) { all.network.delay = 20ms; }
