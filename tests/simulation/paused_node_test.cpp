@@ -114,7 +114,8 @@ TEST_CASE("a substitute that is still loading when its singleton's host resumes 
       for (std::size_t node = 0; node < c.run.size(); ++node)
         if (node != host) asked.push_back(&c.begin(node, durable_singleton, {"k"}));
     c.run.advance(3s);
-    CHECK(std::ranges::all_of(asked, [](const outcome* each) { return each->reply.has_value(); }));
+    const auto has_succeeded = [](const outcome* each) { return each->reply && *each->reply; };
+    CHECK(std::ranges::all_of(asked, has_succeeded));
   }
 }
 
