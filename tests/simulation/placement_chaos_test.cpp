@@ -173,15 +173,21 @@ class play {
               std::to_string(each.node) + " without a reason");
     }
   }
-  /// The node of the durable singleton; empty while a substitute may answer. One node's bypass is
-  /// enough for that, because a holder that has paused passes it on to all others.
+  /// The node of the durable singleton; empty if a substitute may have answered. A bypass can begin
+  /// or end during the request.
   std::optional<std::uint32_t> settled_keeper() {
+    const bool had_bypass = has_bypass();
     const std::uint32_t host = c_.host_of(durable_singleton);
+    if (had_bypass || has_bypass()) return std::nullopt;
+    return host;
+  }
+  /// One node's bypass is enough, because a holder that has paused passes it on to all others.
+  bool has_bypass() {
     for (std::size_t node = 0; node < node_count; ++node)
       if (run_[node].running() &&
           std::ranges::any_of(run_[node].cluster().members(), &member::bypassed))
-        return std::nullopt;
-    return host;
+        return true;
+    return false;
   }
   bool has_joiner_taken(const instance& old) {
     return !joining_.empty() && joining_.contains(c_.host_of(old.of, old.key));
