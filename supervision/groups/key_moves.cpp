@@ -286,8 +286,8 @@ void keyed_group::key_moves::transfer_if_ready(known_move& known) {
 std::optional<std::uint32_t> keyed_group::key_moves::destination_of(const std::string& key) {
   if (group_.all_.contains(key)) return placement::here;  // a singleton has come back
   const placement::destination to = rules().route_transfer(key, now());
-  // If a claimant has to pass the messages on, later ones can overtake them.
-  if (to.what == placement::destination::kind::vacant && is_out_of_time())
+  // Only to avoid their loss: if a claimant has to pass the messages on, later ones overtake them.
+  if (to.what == placement::destination::kind::vacant && placed_.is_stop_near())
     return rules().claimant();
   if (to.what != placement::destination::kind::send) return std::nullopt;
   if (to.node == placement::here && !rules().own_keys().is_sealed()) return std::nullopt;

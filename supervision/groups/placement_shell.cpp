@@ -194,10 +194,13 @@ void placement_shell::on_probe_answer(question& answered) {
 bool placement_shell::delays_stop() {
   const stop_work work = router_.prepare_stop();
   const tick now = group_.now();
-  if (work == stop_work::actors) stop_by_ = 0;
-  else if (stop_by_ == 0)
+  if (work == stop_work::actors) {
+    stop_by_ = 0;
+  } else if (stop_by_ == 0) {
+    messages_since_ = now;
     stop_by_ = now + (stop_due_ == 0 ? placement::patience_ms
                                      : std::min((stop_due_ - now) / 2, probe_deadline_ms));
+  }
   const bool is_sending =
       std::ranges::any_of(hosts_, [](const auto& each) { return !each.second.group->is_idle(); });
   return work == stop_work::actors || (now < stop_by_ && (work != stop_work::none || is_sending));

@@ -72,6 +72,10 @@ class placement_shell {
   /// Whether `node` has answered since the last loss; if not, it is probed. A request that is only
   /// retried on such nodes is not blamed for nodes that have died together.
   bool has_survived(std::uint32_t node);
+  /// Whether the group is stopping, and has used half of its time for passing on messages.
+  bool is_stop_near() const noexcept {
+    return stop_by_ != 0 && group_.now() >= (messages_since_ + stop_by_) / 2;
+  }
 
  private:
   class stop_delay;
@@ -110,6 +114,7 @@ class placement_shell {
   std::optional<exit_reason> deferred_stop_;
   tick stop_due_ = 0;  ///< see `attachment::defers_stop`
   tick stop_by_ = 0;  ///< the end of the wait for messages; zero: it has not begun
+  tick messages_since_ = 0;  ///< the beginning of that wait
   bool may_stop_ = false, has_failed_check_ = false;
   alarm alarm_;
 };

@@ -103,6 +103,22 @@ TEST_CASE("a plain singleton's backlog keeps its order if two nodes compete for 
   }
 }
 
+TEST_CASE("a plain singleton that outlasts its node's drain keeps the order of its backlog") {
+  for (std::uint64_t seed = 45; seed <= 72; ++seed) {
+    CAPTURE(seed);
+    streaming_cluster c{{.seed = seed, .store = {.max_latency = 50ms}}};
+    const std::size_t host = c.host_of(plain_singleton), paused = 1 + ((host + seed % 2) % 3);
+    c.begin(0, plain_singleton, {.id = "k", .takes_ms = 60'000}, 60s);  // it owes this reply
+    c.stream_from(0, plain_singleton, 200, 100ms);
+    c.run.advance(10ms);
+    c.run.shut_down(host);
+    REQUIRE(c.run.advance_until([&c] { return c.running(plain_singleton) == 0; }, 25s));
+    c.run.stall(paused, 900ms + seed * 2ms);
+    c.run.advance(8s);
+    CHECK(c.handled(1) == numbers_below(200));
+  }
+}
+
 TEST_CASE("a substitute that is still loading when its singleton's host resumes delays no caller") {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     CAPTURE(seed);
