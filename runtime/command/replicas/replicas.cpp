@@ -51,7 +51,9 @@ std::string objection_to_recovery(const cluster_config& config, const store_memb
       return "the member runs at " + actual + ", but `members` in [store] names " +
              survivor.address() + "; undo that change until the store is recovered";
   const store::member_api& api = member_api_of(config);
-  if (const auto list = api.list(survivor.credentials(), survivor.address()))
+  // An etcd that replays its log lists itself as a learner for a moment, if it has ever been one.
+  if (const auto list = api.list(survivor.credentials(), survivor.address());
+      list && survivor.has(store_member::marker::learner))
     for (const store::member_list::entry& each : list->all)
       if (each.is_learner && each.peer_address == store::peer_address_of(survivor.address()))
         return "the member has not finished joining, so its data may be incomplete; recover "
