@@ -128,6 +128,22 @@ class [[nodiscard]] asked : private detail::waiting {
   }
 };
 
+namespace detail {
+
+/// An asker for `detail_asked` that gives its request a key. `key` may be null.
+template <class Asker>
+struct asker_with_key {
+  void ask(cell* to, request* x, waiting& w, std::int64_t ms) {
+    x->key = std::move(key);
+    asker.ask(to, x, w, ms);
+  }
+
+  Asker& asker;
+  std::unique_ptr<const request_key> key;
+};
+
+}  // namespace detail
+
 /// The runtime's way to ask on an actor's behalf: `asker` has an `ask` like a cell's.
 struct detail_asked {
   template <class E, class Asker>

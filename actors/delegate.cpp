@@ -7,6 +7,7 @@
 #include <coppice/actors/detail/slot_scope.hpp>
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -30,6 +31,9 @@ std::optional<error> prepare_delegation(const cell& from, const cell* to, reques
   x.until = handler_deadline(original) - (original.remote ? 2 : 0);
   x.held = original.held;
   x.delegated = true;
+  x.copy_key_of(original);
+  if (const call_mark* const mark = original.mark(); !x.key && mark && !mark->lane.empty())
+    x.key = std::make_unique<const request_key>(key_of_delivery(*mark), true);
   x.seq = original.delegated ? original.seq + 1 : 1;
   const auto refuse = [&from](errc code, std::string why) {
     return error{code, std::move(why), from.path()};

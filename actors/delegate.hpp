@@ -64,6 +64,7 @@ std::chrono::milliseconds time_left_for(const cell& here, const request* x) noex
 /// It sends `event` with the deadline, the trace and the call chain of the slot's request. The
 /// reply goes straight to that request's caller, even if `from` has ended. An error counts as
 /// returned by the handler of `from`, but a refusal by the receiver uses no attempt of a queue.
+/// A durable receiver applies the request once, even if a queue or a durable caller repeats it.
 /// With a false slot, this is a `send`.
 ///
 /// Only `from` itself may call this. If it is isolated, the caller gets `invalid`.

@@ -62,7 +62,7 @@ coppice_module(http Boost::headers OpenSSL::SSL OpenSSL::Crypto prometheus-cpp::
 target_compile_definitions(coppice_http PRIVATE COPPICE_VERSION="${PROJECT_VERSION}")
 coppice_module(tcp Boost::headers OpenSSL::SSL OpenSSL::Crypto)
 coppice_module(store SQLite3::SQLite3)
-coppice_module(durable Boost::headers)
+coppice_module(durable Boost::headers OpenSSL::Crypto)
 coppice_module(queue)
 coppice_module(single)
 coppice_module(catalog)

@@ -46,6 +46,7 @@
 #include <coppice/runtime/durable/index.hpp>
 #include <coppice/runtime/durable/journal.hpp>
 #include <coppice/runtime/durable/key_listing.hpp>
+#include <coppice/runtime/durable/repeated_request.hpp>
 #include <coppice/runtime/durable/store_monitor.hpp>
 #include <coppice/runtime/durable/table.hpp>
 #include <coppice/runtime/http/client.hpp>

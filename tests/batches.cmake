@@ -108,7 +108,7 @@ batch(single lease single)
 
 batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic
       reminder_verdict waiting forwarder changed_build changed_key migration activity
-      activity_worker store_monitor adoption_notes numbering shard_outage)
+      activity_worker store_monitor adoption_notes numbering shard_outage failed_turn derived_key)
 
 batch(collections format index journal pending_rows shards sweep table write_marks expiry)
 
@@ -119,7 +119,7 @@ batch(process external faults isolated)
 
 # The program `simulator` compiles a whole batch if one of its files plays seeds.
 batch(simulation group_chaos keyed_chaos single_chaos deferral_chaos overload_chaos queue_chaos
-      scaling simulation placement placement_chaos rank rank_chaos registry_chaos bypass)
+      scaling simulation placement placement_chaos rank rank_chaos registry_chaos bypass money)
 batch(simulation fairness changed_events cleanup overload_sweep topology UNWRAPPED)
 batch(simulation away failure_kind group group_troubles keyed late_commit overlap singleton_start
       store_batching actor_log clocks event_stream mixed_builds follow remote_room collector zone
@@ -130,7 +130,7 @@ batch(simulation modes outbox overload contested_queue quarantine announcement d
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model hand_over
       ill_replicas false_alarm forwarder accessors connection_crashes outside memory_store
       testing_page)
-batch(simulation moving_work live_actors placement_stress queue_move keys_in_use paused_node)
+batch(simulation moving_work live_actors placement_stress queue_move keys_in_use paused_node one_way)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers uploader progress alarm_table

@@ -11,7 +11,7 @@ namespace coppice::detail {
 
 priority_level shedding_priority(const request& x) noexcept {
   const call_mark* const mark = x.mark();
-  if (x.stage != request_stage::waiting || (mark && mark->repeated)) return never_shed;
+  if (x.one_way || x.stage != request_stage::waiting || (mark && mark->repeated)) return never_shed;
   return x.type->event->priority;
 }
 

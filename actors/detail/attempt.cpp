@@ -94,4 +94,13 @@ void attempt_timer::end() noexcept {
   if (attempt_) attempt_->end();
 }
 
+std::uint64_t first_number_of(const call_mark& delivery) noexcept {
+  const std::uint64_t origin = delivery.delivery ? delivery.delivery->progress.origin : 0;
+  return origin != 0 ? origin : delivery.event;
+}
+
+std::string key_of_delivery(const call_mark& delivery) {
+  return 'q' + std::to_string(first_number_of(delivery)) + '@' + std::string{delivery.lane};
+}
+
 }  // namespace coppice::detail

@@ -103,6 +103,11 @@ inline bool has_attempt(const node* x) noexcept {
   return x && x->type->kind == node_kind::request && attempt_of(*static_cast<const request*>(x));
 }
 
+/// The number of a delivery's message. A dead letter gets another one when it is retried.
+std::uint64_t first_number_of(const call_mark& delivery) noexcept;
+/// A text that all attempts of one message share. The mark must have a `lane`.
+std::string key_of_delivery(const call_mark& delivery);
+
 /// The sender's side of an attempt: waits for the handler to start, and then for its timeout. Used
 /// by the sending actor only. Abandons the attempt when it is destroyed.
 class attempt_timer {

@@ -187,7 +187,9 @@ void cell::raise_stop_token() noexcept { mark_stop_token().request_stop(); }
 
 void cell::refused(node* x, lane::outcome why) noexcept {
   if (why == lane::outcome::gate && (why = push_at_gate(x)) == lane::outcome::put) return;
-  if (x->type->kind == node_kind::request || x->type->kind == node_kind::credit) {
+  const bool is_full = why == lane::outcome::full || why == lane::outcome::heavy;
+  if (x->type->kind == node_kind::credit || has_caller(*x) ||
+      (is_one_way_request(*x) && !is_full)) {
     refused(static_cast<request*>(x), why);
     return;
   }
@@ -574,6 +576,7 @@ bool cell::not_for_us(node* x) noexcept {
     }
     case node_kind::request: {
       auto* r = static_cast<request*>(x);
+      if (r->one_way) break;
       if (const tick at = now(); r->until > at) {
         if (static_cast<std::uint16_t>(at) != sampled_at_) [[unlikely]]
           sample_backlog(*r);
@@ -610,7 +613,7 @@ bool cell::begin_request(request& r) noexcept {
     deadline = a->deadline();
     last_delivery = {home_, number(), handled() + 1};
   }
-  if (this_worker.mark) this_worker.mark->set_deadline(deadline, handled() + 1);
+  if (this_worker.mark && !r.one_way) this_worker.mark->set_deadline(deadline, handled() + 1);
   r.stage = request_stage::begun;
   return true;
 }
@@ -640,7 +643,7 @@ void cell::dispatch(node* x) {
       if (!x->type->counted()) return dispatch_uncounted(x);
       if (not_for_us(x)) return;
       leaves_mailbox(*x);
-      if (is_holding() && x->type->kind == node_kind::event) return screen_one_way(x);
+      if (is_holding() && is_one_way(*x)) return screen_one_way(x);
     }
     if (screening_.load(std::memory_order_relaxed) & (times_turn | stalls | tailed)) [[unlikely]] {
       if (screening_.fetch_and(evicts_oldest | sheds | holds | holds_many | tailed,

@@ -278,7 +278,7 @@ bool cell::runs_delivery() const noexcept {
 /// What becomes of an event that was in hand when its incarnation ended.
 void cell::settle(node* x, const exit_reason& why) noexcept {
   if (is_tracked() && x->type->counted()) tracker_of(*this).note_loss();
-  if (x->type->kind == node_kind::request) {
+  if (has_caller(*x)) {
     // A delivery that an orderly stop interrupts has not failed, and uses no attempt.
     const bool interrupted = stop_wanted_ && why.what() == exit_reason::kind::killed &&
                              attempt_of(*static_cast<request*>(x));
@@ -297,7 +297,9 @@ void cell::settle(node* x, const exit_reason& why) noexcept {
 
 void cell::drop(node* x, dead_letter_reason why, std::string_view advice) noexcept {
   if (is_tracked() && x->type->counted()) tracker_of(*this).note_loss();
-  switch (x->type->kind) {
+  // The group of a one-way request can send it to the actor's successor.
+  const bool is_lost = is_one_way_request(*x) && why == dead_letter_reason::evicted;
+  switch (is_lost ? node_kind::event : x->type->kind) {
     case node_kind::request:
     case node_kind::credit:
       answer_failed(static_cast<request*>(x), as_error(why),

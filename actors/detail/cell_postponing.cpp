@@ -28,7 +28,7 @@ void discard_postponed(const cell& here, node* x) noexcept {
 }
 
 void refuse_postponed(const cell& here, node* x, bool is_memory_low) noexcept {
-  if (x->type->kind != node_kind::request) {
+  if (!has_caller(*x)) {
     here.home().dead(dead_letter_reason::overflow, *x, &here, postponed_overflow_advice);
     return destroy(x);
   }
@@ -116,7 +116,7 @@ void cell::add_postponed(node* x) {
   const bool is_memory_low =
       weight > 0 && all.kib() >= backlog_kib_under_pressure && is_refused_for_memory(home(), *x);
   const auto fits_beyond_limits = [&] {
-    return x->type->kind == node_kind::event &&
+    return is_one_way(*x) &&
            ((has_elastic_mailbox() && !is_heavy(all.kib()) &&
              extras_->postponed_reserve->admits(*home().reserve, *x)) ||
             (all.counted_since_credit() < capacity_ && !is_heavy(all.kib_since_credit())));
@@ -142,7 +142,7 @@ void cell::dispatch_released(node* x) {
   }
   if (home().is_screening.load(std::memory_order_acquire))
     call_screened_handler(static_cast<traced_node*>(x));
-  else if (is_holding() && x->type->kind == node_kind::event) screen_one_way(x);
+  else if (is_holding() && is_one_way(*x)) screen_one_way(x);
   else call_admitted_handler(x, {x->type->event, x});
 }
 

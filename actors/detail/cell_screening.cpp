@@ -21,7 +21,7 @@ std::optional<error> refusal_on_arrival(const cell& receiver, running_message& x
 }
 
 void refuse_screened(const cell& receiver, node* x, const error& why) noexcept {
-  if (x->type->kind != node_kind::request) {
+  if (!has_caller(*x)) {
     receiver.home().dead(dead_letter_reason::parked, *x, &receiver);
     return destroy(x);
   }
@@ -40,7 +40,7 @@ running_message cell::current_message() const noexcept {
 }
 
 void cell::call_screened_handler(traced_node* x) {
-  if (x->type->kind != node_kind::request) return screen_one_way(x);
+  if (!has_caller(*x)) return screen_one_way(x);
   running_message message{x->type->event, x};
   if (const std::optional<error> why = refusal_on_arrival(*this, message))
     return refuse_screened(*this, x, *why);
@@ -62,6 +62,7 @@ bool cell::is_start_refused() {
   if (!why) return false;
   more().was_start_refused = true;
   remove_requests([this, &refusal = *why](request* r, const arrival_node*, std::uint32_t) {
+    if (r->one_way) return false;
     refuse_screened(*this, r, refusal);
     return true;
   });

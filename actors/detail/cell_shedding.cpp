@@ -21,7 +21,7 @@ priority_level priority_in_mailbox(const node& x) noexcept {
 }
 
 tick deadline_in_mailbox(const node& x) noexcept {
-  return x.type->kind == node_kind::request ? static_cast<const request&>(x).until : 0;
+  return has_caller(x) ? static_cast<const request&>(x).until : 0;
 }
 
 /// A handler that is suspended must not delay the refusal of those that wait behind it.

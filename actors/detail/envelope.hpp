@@ -12,6 +12,7 @@
 #include <coppice/actors/detail/lane.hpp>
 #include <coppice/actors/detail/payload_hash.hpp>
 #include <coppice/actors/detail/pool.hpp>
+#include <coppice/actors/detail/request_key.hpp>
 #include <coppice/actors/detail/trace_scope.hpp>
 #include <coppice/actors/detail/unread_reply.hpp>
 #include <coppice/actors/detail/weight.hpp>
@@ -315,6 +316,10 @@ struct request : traced_node {
     return std::exchange(to_, reinterpret_cast<std::uintptr_t>(sink) | 1);
   }
   void restore(std::uintptr_t asker) noexcept { to_ = asker; }
+  /// For a request that is sent in the place of `original`.
+  void copy_key_of(const request& original) {
+    if (original.key) key = std::make_unique<const request_key>(*original.key);
+  }
   /// To be called before a handler's error becomes the answer. Records the failure.
   void note_error(const error& e) noexcept;
   bool may_have_run() const noexcept {
@@ -332,6 +337,7 @@ struct request : traced_node {
   }
 
   chain_link* chain = nullptr;  ///< owned; beyond the asker itself
+  std::unique_ptr<const request_key> key{};  ///< null: it has none beside its event
   tick until = 0;  ///< deadline; past it the request is not handled any more
   std::uint32_t seq = 0;  ///< the asker's number for it; or how often it has been `delegated`
   errc status{};  ///< an answer's outcome; zero: it holds a reply
@@ -339,6 +345,7 @@ struct request : traced_node {
   request_stage stage = request_stage::waiting;
   bool remote : 1 = false;  ///< an actor of another node asks
   bool delegated : 1 = false;
+  bool one_way : 1 = false;  ///< it is a `one_way_request`
   request_stage delegated_stage : 3 = request_stage::begun;  ///< see `final_stage`
 
  protected:
@@ -350,6 +357,18 @@ struct request : traced_node {
  private:
   std::uintptr_t to_ = 0;  ///< a counted cell*, or a sink with bit 0 set
 };
+
+inline bool is_one_way_request(const node& x) noexcept {
+  return x.type->kind == node_kind::request && static_cast<const request&>(x).one_way;
+}
+/// Whether `x` is a message whose sender awaits no reply.
+inline bool is_one_way(const node& x) noexcept {
+  return x.type->kind == node_kind::event || is_one_way_request(x);
+}
+/// Whether `x` is a request whose sender awaits the reply.
+inline bool has_caller(const node& x) noexcept {
+  return x.type->kind == node_kind::request && !static_cast<const request&>(x).one_way;
+}
 
 /// Whether a message comes from the same group or channel on another node.
 enum class forwarding : std::uint8_t {

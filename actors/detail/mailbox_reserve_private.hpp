@@ -57,7 +57,7 @@ class reserve_share {
 
   /// Whether the list, which is full, may take `x`.
   bool admits(mailbox_reserve& from, const node& x) {
-    if (x.type->kind != node_kind::event || !from.admits(this, x)) return false;
+    if (!is_one_way(x) || !from.admits(this, x)) return false;
     from_ = &from;
     return true;
   }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/durable/detail/dedup_table.hpp>
 #include <coppice/runtime/durable/detail/output_gate.hpp>
+#include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 
 #include <algorithm>
@@ -151,7 +152,7 @@ void dedup_table::write(writer& to, std::string_view names) const {
   };
   const bool has_nameless = !names.empty() || appended_at != 0;
   to.array(all_.size() + commits.size() + has_nameless + (outbox.counter != 0) +
-           outbox.reminders.size() + collections.size());
+           outbox.reminders.size() + collections.size() + requests.size());
   for (const caller& c : all_) write_entry(c, {});
   commits.for_each([&](const commit_id& x) { write_entry({"@", x.writer, 0, x.number}, {}); });
   if (outbox.counter != 0) write_entry({"#", outbox.counter}, {});
@@ -163,6 +164,8 @@ void dedup_table::write(writer& to, std::string_view names) const {
     write_entry({'#' + std::string{collection_head_prefix} + static_cast<char>(x.kind) + x.name,
                  x.generation, x.first, x.last},
                 {});
+  for (const auto& [origin, saved] : requests)
+    write_entry({'?' + origin, static_cast<std::uint64_t>(saved.expiry)}, row_value(saved.counts));
   entry nameless{{}, static_cast<std::uint64_t>(appended_at)};
   if (has_nameless) write_entry(nameless, names);
 }
@@ -175,6 +178,7 @@ bool dedup_table::read(reader& from, std::string& names, std::vector<std::byte>*
   outbox = {};
   commits = {};
   collections.clear();
+  requests.clear();
   appended_at = 0;
   for (entry& e : stored) {
     if (e.node.empty()) {
@@ -183,6 +187,9 @@ bool dedup_table::read(reader& from, std::string& names, std::vector<std::byte>*
       if (attachment && !e.answers.empty()) *attachment = std::move(e.answers.front().bytes);
     } else if (e.node == "@") {
       commits.add({e.last, e.commit});
+    } else if (e.node.starts_with('?')) {
+      saved_counts& saved = requests[e.node.substr(1)] = {static_cast<std::int64_t>(e.last)};
+      if (!read_value(e.names, saved.counts)) return from.fail("its request counts are damaged");
     } else if (e.node == "#") {
       outbox.counter = e.last;
     } else if (constexpr std::size_t kind_at = 1 + collection_head_prefix.size();
@@ -204,6 +211,8 @@ bool dedup_table::read(reader& from, std::string& names, std::vector<std::byte>*
 
 void dedup_table::forget_answers() {
   for (caller& c : all_) {
+    for (const outcome& o : c.answers)
+      if (o.bytes.empty()) c.oldest = std::max(c.oldest, o.number + 1);
     c.answers.clear();
     c.bytes = 0;
   }

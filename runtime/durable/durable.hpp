@@ -4,7 +4,9 @@
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/runtime/durable/detail/durable_turns.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
+#include <coppice/runtime/durable/repeated_request.hpp>
 #include <coppice/supervision/children.hpp>
+#include <coppice/supervision/detail/event_key.hpp>
 
 #include <chrono>
 #include <concepts>
@@ -26,17 +28,18 @@ class [[nodiscard]] durable_ask {
   auto make_awaiter() noexcept { return asked_.make_awaiter(); }
 
   /// Changes made by `f` are committed as a separate turn, or with the turn that is suspended when
-  /// `f` runs.
+  /// `f` runs. If that is the turn of another message and can return an error, `f` waits for it.
   template <class F>
   void then(F f) && {
-    auto in_turn = [by = by_, of = by_->keyed(), f = std::move(f)](result<reply> answer) mutable {
-      const bool is_own_turn = !by->in_turn();
-      if (is_own_turn) by->begin(false);
-      std::swap(by->keyed(), of);
-      f(std::move(answer));
-      std::swap(by->keyed(), of);
-      if (is_own_turn) by->end(nullptr);
-    };
+    auto in_turn =
+        [by = by_,
+         next = detail::persister::continuation{by_->turn_number(), by_->keyed(), std::move(key_)},
+         f = std::move(f)](result<reply> answer) mutable {
+          next.body = [body = std::move(f), got = std::move(answer)]() mutable {
+            body(std::move(got));
+          };
+          by->continue_with(std::move(next));
+        };
     std::move(asked_).then(std::move(in_turn));
   }
   template <detail::task_continuation<reply> F>
@@ -49,9 +52,22 @@ class [[nodiscard]] durable_ask {
   template <class State, class... Es>
   friend class durable;
   durable_ask(detail::persister& by, detail::cell* to, E&& event, std::int64_t ms)
-      : by_(&by), asked_(detail_asked::make<E>(by, to, std::move(event), ms)) {}
+      : by_(&by),
+        key_(by.next_key(to, detail::event_type_of<E>, actor_key_in(event))),
+        asked_(start(to, std::move(event), ms)) {}
+
+  static std::string actor_key_in([[maybe_unused]] const E& event) {
+    if constexpr (detail::keyed_event<E>) return detail::key_of(event);
+    else return {};
+  }
+  asked<E> start(detail::cell* to, E&& event, std::int64_t ms) {
+    detail::asker_with_key<detail::persister> asker{
+        *by_, key_.text.empty() ? nullptr : std::make_unique<const detail::request_key>(key_)};
+    return detail_asked::make<E>(asker, to, std::move(event), ms);
+  }
 
   detail::persister* by_;
+  detail::request_key key_;
   asked<E> asked_;
 };
 
@@ -67,7 +83,11 @@ state_codec codec_for(State& state, bool allows_stale_reads) {
           [](void* x, reader& from) { return detail::decode(from, *static_cast<State*>(x)); },
           &try_decode_state<State>,
           schema_of<State>(),
-          allows_stale_reads};
+          allows_stale_reads,
+          [](void* x) noexcept {
+            std::destroy_at(static_cast<State*>(x));
+            ::new (x) State();
+          }};
 }
 
 /// The schema of the reply to `event`. Null unless it is one of `Es`, and a request with a name.
@@ -102,11 +122,11 @@ const schema* reply_schema_among([[maybe_unused]] const event_type& event) {
 ///     coppice::ref<visit> pages = site.keyed<page>("pages");
 ///
 /// A turn is one event with all that its handler waits for. Its changes are committed whole or not
-/// at all, and its reply and sends leave after the commit. A handler that throws changes nothing.
+/// at all, and its reply and sends leave after the commit. A handler that throws or returns an
+/// error changes nothing.
 ///
-/// A handler may run more than once, which repeats its requests and its direct side effects
-/// (writing a file, sending mail). Include an identifier in each such request, so that the
-/// receiver can detect duplicates.
+/// A handler may run more than once. Its requests to durable actors still take effect once. Its
+/// other requests and its direct side effects (writing a file, sending mail) are repeated.
 ///
 /// Sends are not stored: if the process is killed after the commit, they are lost. For a message
 /// that must arrive use `deliver` from runtime/queue/outbox.hpp.

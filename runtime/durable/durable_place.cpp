@@ -69,6 +69,11 @@ void durable_place::abandon_sent(cell& here) noexcept {
     node* const event = x->take_back();
     if (!event) {
       x->abandon();
+    } else if (is_one_way_request(*event)) {
+      // Its sender cannot ask again, so its group does.
+      static_cast<request*>(event)->stage = request_stage::replayed;
+      answer_failed(static_cast<request*>(event), errc::stopped,
+                    make_cause("the store did not acknowledge the commit", here.path()));
     } else if (event->type->kind == node_kind::request) {
       answer_failed(static_cast<request*>(event), errc::timeout,
                     make_cause("the store did not acknowledge the commit, and the record no longer "

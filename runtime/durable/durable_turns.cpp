@@ -70,17 +70,18 @@ void durable_turns::declare(cell& group, const group_options& spec, bool is_sing
 }
 
 dispatch_result durable_turns::end(persister& k, node* x, cell& here) {
-  if ((!k.has_effects() && !k.is_turn_refused()) || !x->type->counted()) {
+  const bool may_be_replayed = k.has_effects() || k.is_turn_refused() || is_one_way_request(*x);
+  if (!may_be_replayed || !x->type->counted()) {
     k.end(nullptr);
     return dispatch_result::done;
   }
   here.detach_in_hand();
-  k.end(new deferred_event{here.home(), x});
+  k.end_one_way(x);
   return dispatch_result::kept;
 }
 
-void durable_turns::end_coroutine(persister& k, node* x, cell& here) {
-  if (x && x->type->counted()) return k.end(new deferred_event{here.home(), x});
+void durable_turns::end_coroutine(persister& k, node* x) {
+  if (x && x->type->counted()) return k.end_one_way(x);
   if (x) destroy(x);
   k.end(nullptr);
 }

@@ -17,6 +17,7 @@
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
 #include <coppice/runtime/durable/stored_cause_private.hpp>
 #include <coppice/runtime/durable/type_spelling_private.hpp>
+#include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 
@@ -29,6 +30,8 @@ namespace {
 
 constexpr std::size_t max_idempotency_key_bytes = 256,
                       max_kept_reply_bytes = std::size_t{512} << 10;
+/// Of a request or a reply in an error.
+constexpr std::size_t max_shown_bytes = 512;
 /// A key gets a further row when it is used again after its expiry, until the next sweep.
 constexpr std::uint32_t max_rows_of_key = 1'000;
 
@@ -53,12 +56,6 @@ const std::vector<std::uint64_t>& canonical_of(const idempotency_record& row) {
 }
 
 std::uint64_t nonzero_hash(std::string_view text) { return route_hash(text) | 1; }
-
-/// A dead letter gets another number when it is retried.
-std::uint64_t first_number_of(const call_mark& delivered) {
-  const std::uint64_t origin = delivered.delivery ? delivered.delivery->progress.origin : 0;
-  return origin != 0 ? origin : delivered.event;
-}
 
 /// The tag for the delivery with this number if the row lists its event; otherwise none.
 deferral_tag listed_tag(const idempotency_record& row, const schema& own, std::uint64_t content,
@@ -85,12 +82,16 @@ bool has_known_event(persister& of, const idempotency_record& row) {
 // ---- before the handler -------------------------------------------------------------------------
 
 idempotent_event::idempotent_event(const event_type& of_type, const schema& of_schema,
-                                   std::string key, erased_value event)
-    : type(of_type), own(of_schema), idempotency_key(std::move(key)) {
+                                   std::string key, const request_key* other, erased_value event)
+    : type(of_type),
+      own(of_schema),
+      beside(key.empty() ? other : nullptr),
+      idempotency_key(beside ? beside->text : std::move(key)) {
   if (idempotency_key.empty()) return;
   writer to{fields};
   event.encode(to);
-  failure = to.failure();
+  if (!beside) failure = to.failure();
+  else if (!to.ok()) fields.clear();
 }
 
 idempotent_event::~idempotent_event() = default;
@@ -101,8 +102,16 @@ idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, c
       event_schema_(event.own),
       reply_schema_(reply),
       request_(name_of_event(event.type)),
-      key_(event.idempotency_key) {
+      key_(event.idempotency_key),
+      is_derived_(event.beside && event.beside->is_derived),
+      ttl_(event.beside ? event.beside->ttl : 0) {
+  // An unset variable in a client must not turn deduplication off.
+  if (event.beside && !is_derived_ && (key_.empty() || key_.size() > max_idempotency_key_bytes)) {
+    refuse(invalid_request("the header Idempotency-Key must have 1 to 256 bytes"));
+    return;
+  }
   if (key_.empty()) return;
+  if (is_derived_ && event.fields.size() <= max_shown_bytes) short_request_ = as_text(event.fields);
   keyed_request& handled = persister_.keyed() = {nonzero_hash(key_), persister_.wall_now()};
   if (const stored_message* const message = persister_.stored_in_turn();
       message && message->period > 0) {  // no period is a repeat, or leaves a reply
@@ -114,18 +123,20 @@ idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, c
             std::string{"a request with an idempotency key cannot be encoded: "} + event.failure});
     return;
   }
-  if (key_.size() > max_idempotency_key_bytes) {
+  if (!is_derived_ && key_.size() > max_idempotency_key_bytes) {
     refuse(invalid_request("an idempotency key must have at most 256 bytes; this one has " +
                            std::to_string(key_.size())));
     return;
   }
   fingerprint_ = encoded_fingerprint(name_of_event(event.type), event.fields);
-  canonical_ = canonical_fingerprint(name_of_event(event.type), event.fields, event.own.shape);
+  canonical_ = event.fields.empty() ? fingerprint_
+                                    : canonical_fingerprint(name_of_event(event.type), event.fields,
+                                                            event.own.shape);
   if (const deferral_tag tag = received_deferral(); tag.sender == nonzero_hash(persister_.record()))
     tag_ = tag;
   if (!tag_ || tag_.equals_request) handled.content = content_hash(canonical_);
   handled.is_own_request = is_own_request();
-  request_prefix_ = prefix_of(key_);
+  request_prefix_ = prefix_of(key_, is_derived_);
   key_lookahead* const ahead = persister_.lookahead();
   const auto known = ahead ? ahead->take(request_prefix_) : key_lookahead::verdict::unknown;
   if (known == key_lookahead::verdict::not_requested) look_ahead(*ahead, key_of);
@@ -135,8 +146,10 @@ idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, c
 
 idempotent_turn::~idempotent_turn() { persister_.keyed() = {}; }
 
-std::string idempotent_turn::prefix_of(const std::string& key) const {
-  return std::string{key_root} + persister_.record().substr(2) + '/' + key_segment(key) + '/';
+/// No escaped key contains "%-", so a client cannot choose a derived key.
+std::string idempotent_turn::prefix_of(const std::string& key, bool is_derived) const {
+  return std::string{key_root} + persister_.record().substr(2) + '/' + key_segment(key) +
+         (is_derived ? "%-d/" : "/");
 }
 
 void idempotent_turn::look_ahead(key_lookahead& ahead, key_reader key_of) {
@@ -147,9 +160,12 @@ void idempotent_turn::look_ahead(key_lookahead& ahead, key_reader key_of) {
   for (const node* x = here.peek_mailbox(); x && messages < key_lookahead::max_lookups;
        x = x->next) {
     if (x->type->kind != node_kind::arrival) ++messages;
-    if (const std::string key = key_of(*x);
-        !key.empty() && key != key_ && key.size() <= max_idempotency_key_bytes)
-      prefixes.push_back(prefix_of(key));
+    std::string key = key_of(*x);
+    const request_key* const beside =
+        key.empty() && has_caller(*x) ? static_cast<const request*>(x)->key.get() : nullptr;
+    if (beside) key = beside->text;
+    if (!key.empty() && key != key_ && key.size() <= max_idempotency_key_bytes)
+      prefixes.push_back(prefix_of(key, beside && beside->is_derived));
   }
   ahead.retain([&](const std::string& prefix) { return std::ranges::count(prefixes, prefix) > 0; });
   for (const std::string& prefix : prefixes)
@@ -276,9 +292,31 @@ void idempotent_turn::check_content() {
                        "' was executed, but this build has no event with its stored name; check "
                        "whether it was this request before you use a new key"});
   }
+  if (is_derived_) return refuse(changed_repeat());
   refuse(error{errc::invalid,
                cause_of_kind(cause_kind::reused_key, "the idempotency key '" + clipped(key_, 64) +
                                                          std::string{reused_key_text})});
+}
+
+error idempotent_turn::changed_repeat() const {
+  const idempotency_record& first = *stored_;
+  const auto shown = [](std::string_view value, stored_schema as, const schema& own) {
+    return value.empty() || value.size() > max_shown_bytes ? "(too long to show)"
+                                                           : as_json(value, as, own);
+  };
+  const std::string reply =
+      first.code != 0 ? "the error '" + clipped(first.reply, 256) + '\''
+                      : shown(first.reply, {first.reply_shape, first.reply_names}, reply_schema_);
+  return error{
+      errc::invalid,
+      cause_of_kind(
+          cause_kind::changed_repeat,
+          "the caller's handler runs again, and its request '" + std::string{request_} +
+              "' differs from the one that is already applied. Applied: " +
+              shown(first.request, {first.event_shape, first.event_names}, event_schema_) +
+              ", with the reply " + reply +
+              ". Not applied: " + shown(short_request_, event_schema_.as_stored(), event_schema_) +
+              ". Take times and random values from the handler's message, or commit them first")};
 }
 
 void idempotent_turn::refuse(const error& why) {
@@ -303,7 +341,7 @@ error idempotent_turn::unreadable_reply(const std::string& why) {
 result<void> idempotent_turn::may_still_run() const {
   const cell& here = persister_.here();
   running_message message = here.current_message();
-  const bool is_asked = message.envelope->type->kind == node_kind::request;
+  const bool is_asked = has_caller(*message.envelope);
   // The deadline of a delivery is only that for its start.
   if (const auto* const asked = is_asked ? static_cast<const request*>(message.envelope) : nullptr;
       asked && !attempt_of(*asked) && asked->until < here.now())
@@ -347,15 +385,30 @@ std::span<const std::byte> idempotent_turn::stored_bytes() const noexcept {
   return std::as_bytes(std::span{stored_->reply});
 }
 
+void idempotent_turn::before_handler() {
+  if (!key_.empty())
+    persister_.derive_keys_from((is_derived_ ? 'd' : 'k') + hex_of(persister_.keyed().id) + key_,
+                                ttl_);
+}
+
+/// Under a derived key, a turn without an effect may as well run again.
+bool idempotent_turn::needs_row() const noexcept {
+  return !unanswered_.empty() &&
+         (!is_derived_ || persister_.has_written() || persister_.has_sent());
+}
+
+void idempotent_turn::remember_unstorable(const char* why) {
+  if (needs_row())
+    write(errc::unanswered,
+          std::string{"the request was executed, but its reply could not be kept: "} + why);
+}
+
 void idempotent_turn::remember_reply(erased_value reply) {
-  if (unanswered_.empty()) return;
+  if (!needs_row()) return;
   std::vector<std::byte> bytes;
   writer to{bytes};
   reply.encode(to);
-  if (const char* const failure = to.failure())
-    return write(
-        errc::unanswered,
-        std::string{"the request was executed, but its reply could not be kept: "} + failure);
+  if (const char* const failure = to.failure()) return remember_unstorable(failure);
   if (bytes.size() <= max_kept_reply_bytes || largest_form_size(bytes) <= max_kept_reply_bytes)
     return write({}, std::string{as_text(bytes)});
   write(errc::unanswered, "the request was executed, but its reply was too large to be kept");
@@ -365,9 +418,12 @@ void idempotent_turn::remember_reply(erased_value reply) {
 void idempotent_turn::remember_error(const error& why) {
   constexpr std::size_t max_error_bytes = 4'096;
   const call_mark* const mark = persister_.mark();
-  if (unanswered_.empty() || why.code() == errc::later || (mark && mark->delivery) ||
-      (!is_final(why.code()) && !persister_.has_written()))
-    return;
+  persister_.undo_turn();
+  // Only `key_of_delivery` gives a derived key that is not a hash.
+  const bool is_delivery = (mark && mark->delivery) || (is_derived_ && key_.contains('@'));
+  // Under a derived key, no caller could choose a new key to get past a transient error.
+  const bool is_kept = is_final(why.code()) || (!is_derived_ && persister_.has_written());
+  if (!needs_row() || why.code() == errc::later || is_delivery || !is_kept) return;
   if (!why.why()) return write(why.code(), {});
   write(why.code(), clipped(why.why()->what, max_error_bytes), why.why()->kind);
 }
@@ -382,15 +438,19 @@ void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
                             event_schema_.names,     reply_schema_.shape,
                             reply_schema_.names,     is_own_request()};
   record.requested_at = tag_.requested_at;
+  record.request = std::move(short_request_);
   const std::string value = row_value(record);
   core& home = persister_.here().home();
   const std::int64_t now = persister_.wall_now();
+  const std::int64_t ttl = persister_.own_group()->idempotency_ttl.count();
   const std::int64_t usual_expiry =
-      now + clock_lag_ms(home) + persister_.own_group()->idempotency_ttl.count();
+      now + clock_lag_ms(home) + (ttl_ == 0 ? ttl : std::min(ttl, ttl_));
   expect_key_expiry(home, now, usual_expiry);
   persister_.will_add_rows();
-  persister_.will_store(persister_.group_id(), {data_role::request, &event_schema_, request_});
-  persister_.will_store(persister_.group_id(), {data_role::reply, &reply_schema_, request_});
+  if (is_catalogued_) {
+    persister_.will_store(persister_.group_id(), {data_role::request, &event_schema_, request_});
+    persister_.will_store(persister_.group_id(), {data_role::reply, &reply_schema_, request_});
+  }
   for (const missing_row& row : unanswered_) {
     const std::int64_t expiry = row.expiry != 0 ? row.expiry : usual_expiry;
     persister_.add_row({key_at_time(row.prefix, expiry), value});

@@ -113,6 +113,13 @@ void outbox_buffer::finish_reminder(const stored_message& fired, std::int64_t no
   set_reminder(std::move(next), due);
 }
 
+void outbox_buffer::discard_turn() noexcept {
+  turn_messages_.clear();
+  turn_reminders_.clear();
+  reminder_count_ = ledger_.reminders.size();
+  turn_bytes_ = 0;
+}
+
 // ---- staging ------------------------------------------------------------------------------------
 
 std::uint64_t outbox_buffer::next_counter(std::uint64_t now) noexcept {

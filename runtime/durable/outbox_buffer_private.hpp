@@ -81,6 +81,7 @@ class outbox_buffer {
   }
   bool has_turn_messages_for(const receiver_backlog& to) const noexcept;
   std::size_t turn_bytes() const noexcept { return turn_bytes_; }
+  void discard_turn() noexcept;
 
   /// `now`: in microseconds since 1970.
   void stage_turn(std::uint64_t now);

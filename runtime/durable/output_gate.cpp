@@ -27,7 +27,7 @@ std::string stored_reply_conflict(reader from, const schema* own) {
 
 bool output_list::has_one_way_event() const noexcept {
   for (const deferred_output* x = first_; x; x = x->next)
-    if (x->event() && x->event()->type->kind == node_kind::event) return true;
+    if (x->event() && is_one_way(*x->event())) return true;
   return false;
 }
 
@@ -53,6 +53,24 @@ deferred_event::~deferred_event() {
   home_.dead(dead_letter_reason::crashed, *event_, nullptr);
   destroy(event_);
 }
+
+node* deferred_event::take_back() noexcept {
+  if (event_ && local_id_ != 0) {
+    owned_span& span = static_cast<traced_node*>(event_)->trace;
+    trace_context origin = span ? span->origin : trace_context{};
+    origin.deferral = {.sender = replayed, .id = local_id_};
+    if (span) span->fail("retried", nullptr);
+    auto* const tagged = new trace_span{home_.traces, origin};
+    if (span) tagged->record.name = span->record.name;
+    span = owned_span{tagged};
+  }
+  return std::exchange(event_, nullptr);
+}
+
+const request* deferred_event::asked() const noexcept {
+  return event_ && is_one_way_request(*event_) ? static_cast<const request*>(event_) : nullptr;
+}
+
 deferred_send::~deferred_send() {
   if (!x_) return;
   // The sending turn was aborted and no longer waits, but a request's sink must still be notified.
@@ -111,6 +129,7 @@ deferred_stored_reply::~deferred_stored_reply() {
 }
 void deferred_stored_reply::release() noexcept {
   request* const x = std::exchange(x_, nullptr);
+  if (x->one_way) return destroy(x);
   reader from{bytes_, max_stored_reply_bytes};
   std::uint64_t code = 0, kind = 0;
   std::string why = "the request was executed, but its reply was lost in a failover";

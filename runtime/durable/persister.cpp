@@ -102,7 +102,7 @@ void persister::fail(exit_reason::kind how, const error& why) {
   commits_.on_failure();
   if (in_turn())
     if (node* event = here_.take_waiting_event())
-      unsent_.add(new deferred_event{here_.home(), event});
+      unsent_.add(new deferred_event{here_.home(), event, origin_.local_id});
   here_.kill(exit_reason{how, why.why()});
 }
 

@@ -116,7 +116,7 @@ dispatch_result persister::refuse_unreadable(node* x) {
     here_.kill(exit_reason{exit_reason::kind::renewed, unreadable_});
     return dispatch_result::kept;
   }
-  if (x->type->kind != node_kind::request) {
+  if (!has_caller(*x)) {
     here_.home().dead(dead_letter_reason::stopped, *x, &here_);
     return dispatch_result::done;
   }

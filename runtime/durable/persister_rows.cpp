@@ -46,6 +46,12 @@ void persister::erase_rows() {
     defer(new deferred_sweep{here_.home(), {std::string{group_id()}, key(), std::move(heads)}});
 }
 
+void persister::undo_rows() {
+  actor_rows& own = *own_rows_;
+  if (own.written_rows > 0) own.cache.clear();
+  own.heads = dedup_.collections;
+}
+
 void persister::stage_rows() {
   actor_rows& own = *own_rows_;
   own.written_rows = own.written_bytes = 0;

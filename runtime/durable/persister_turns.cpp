@@ -120,16 +120,18 @@ bool persister::intercept_request(request* x, const call_mark& which) {
   };
   // A delivery that gets here has not been applied, or is unlogged and may be applied again.
   const bool delivery = is_delivery(classify_request(&which, stored_message_in(*x)));
+  // A one-way message has an entry for as long as its sender waits.
+  const bool is_unapplied = delivery || x->one_way;
   switch (dedup_.look_up(which)) {
     case dedup_table::known::nothing:
       if (dedup_.admits(which)) return false;
       return return_to_sender(x, "the reply cache of key '" + key() +
                                      "' is full of replies that node " + std::string{which.from} +
                                      " has not acknowledged");
-    case dedup_table::known::no_change: replays_read_ = !delivery; return false;
+    case dedup_table::known::no_change: replays_read_ = !is_unapplied; return false;
     case dedup_table::known::answered: answer_from_record(x, dedup_.answer()); return true;
     case dedup_table::known::overtaken:
-      return !delivery &&
+      return !is_unapplied &&
              reject(errc::unanswered,
                     "the reply was lost in a failover, and later requests have been executed "
                     "since; this one changed nothing, send it again");
@@ -167,14 +169,39 @@ void persister::will_change() {
   // A commit may start while this turn is suspended, and must write what the earlier turns made.
   const bool commit_may_follow =
       commits_.is_dirty() || commits_.current() != commit_state::phase::idle;
-  if (!turn_.changed && turn_.now == turn_state::phase::suspendable && commit_may_follow) {
-    state_before_turn_.clear();
-    if (!erased_) encode_state(state_, state_before_turn_);
-    preserved_before_turn_ = preserved_;
-    source_ = source::before_turn;
-  }
+  const bool is_needed_by_commit = turn_.now == turn_state::phase::suspendable && commit_may_follow;
+  if (!turn_.changed && (is_needed_by_commit || turn_.may_fail)) take_snapshot();
+  if (!turn_.changed && is_needed_by_commit) source_ = source::before_turn;
   turn_.changed = true;
   erased_ = false;
+}
+
+void persister::take_snapshot() {
+  if (std::exchange(turn_.has_snapshot, true)) return;
+  state_before_turn_.clear();
+  if (!erased_) encode_state(state_, state_before_turn_);
+  preserved_before_turn_ = preserved_;
+}
+
+void persister::undo_turn() {
+  if (!std::exchange(turn_.may_fail, false) || refusal_ || !context_.rules.undo_failed_turns)
+    return;
+  if (turn_.has_snapshot) {
+    // The commit of an earlier turn's state will be refused for the same reason.
+    if (!restore_state(state_before_turn_, state_))
+      return refuse_turn(exceeded(lasting_limit::service,
+                                  "the state exceeds a limit, so the turn cannot be rolled back"));
+    erased_ = state_before_turn_.empty();
+    preserved_ = preserved_before_turn_;
+    source_ = source::current;
+  }
+  turn_.is_undone = has_written() || has_sent();
+  turn_.changed = turn_.lent = turn_.adds_rows = false;
+  watched_.clear();
+  turn_output_ = {};
+  rows_.discard_turn();
+  if (outbox_) outbox_->discard_turn();
+  if (own_rows_) undo_rows();
 }
 
 void persister::add_row(store::piece x) {
@@ -217,21 +244,6 @@ void persister::count_refused_send(const node& x, const error& why) noexcept {
     here_.home().dead(dead_letter_reason::overflow, x, &here_, why.message());
 }
 
-void persister::ask(cell* to, request* x, waiting& w, std::int64_t ms) {
-  request* const ready = here_.prepare_ask(to, x, w, ms);
-  if (!ready) return;
-  // If other processes write the record, a turn's first request waits for a version check.
-  update_sharing();
-  const bool checked = turn_.asks == turn_state::requests::deferred;
-  if (is_idle() && (!shared_ || checked)) {
-    if (!checked) turn_.asks = turn_state::requests::sent;
-    return to->ask(ready);
-  }
-  turn_.asks = turn_state::requests::deferred;
-  unsent_.add(new deferred_send{cell_ptr{to}, ready});
-  advance();
-}
-
 task<> persister::end_if_refused() {
   if (!refusal_) co_return;
   roll_back(here_.take_waiting_event(), turn_, *refusal_);
@@ -250,8 +262,11 @@ task<> persister::save() {
   co_await ending;
   detect_changes();
   watch_state();
+  save_request_counts();
   stage_turn(nullptr);
   turn_.saved = true;
+  turn_.has_snapshot = false;
+  if (turn_.may_fail && turn_.lent) take_snapshot();  // the handler may still use its reference
   advance();
   auto committed = until_idle();
   co_await committed;
@@ -261,7 +276,13 @@ task<> persister::save() {
 
 void persister::end(deferred_output* x) {
   if (x && current_span) current_span->mark_handled();
+  if (turn_.may_fail && x && !x->succeeded()) undo_turn();
   detect_changes();
+  if (!dedup_.requests.empty()) [[unlikely]]
+    forget_request_counts(x);
+  if (!origin_.identity.empty()) origin_ = {};
+  if (!postponed_.empty()) [[unlikely]]
+    post_continuations();
   turn_.now = turn_state::phase::closed;
   mark_ = nullptr;
   if (commits_.has_failed()) return x ? unsent_.add(x) : void();
@@ -315,7 +336,8 @@ void persister::remember_outcome(const deferred_output* reply) {
     dedup_.delivered(*which, which->delivery && which->delivery->deadline() <= here_.now());
   }
   if (!which->is_sent_on()) return;
-  dedup_.executed(*which, reply->outcome(), had_effects);
+  // Neither of the last two can be replayed as a read.
+  dedup_.executed(*which, reply->outcome(), had_effects || turn_.is_undone || asked->one_way);
   // Otherwise a paused node could execute its copy after this one has replied without a change.
   turn_.changed = had_effects || which->repeated;
 }
@@ -360,7 +382,7 @@ void persister::refuse_commit(const error& why) {
     else if (batch.last.now != turn_state::phase::closed) event = here_.take_waiting_event();
   }
   if (!event) return fail(exit_reason::kind::failed, refusal);
-  if (event->type->kind != node_kind::request) {
+  if (!has_caller(*event)) {
     if (listens(here_, log_level::warning)) log(here_, log_level::warning, refusal.why()->what, {});
     // The next incarnation may send itself the same event, so its start needs the backoff.
     if (sent_at_start_) fail(exit_reason::kind::failed, refusal);
@@ -370,7 +392,7 @@ void persister::refuse_commit(const error& why) {
 
 /// The turn is rejected, and the uncommitted ones before it are handled again.
 void persister::roll_back(node* event, const turn_state& turn, const error& why) {
-  if (event && event->type->kind == node_kind::request) {
+  if (event && has_caller(*event)) {
     auto* const asked = static_cast<request*>(event);
     errc code = why.code();
     // What the turn has saved or asked of others stays.

@@ -123,6 +123,12 @@ result<void> decode_state_again(std::string_view value, const state_codec& into)
   return {};
 }
 
+bool restore_state(std::span<const std::byte> encoded, const state_codec& into) {
+  into.reset(into.state);
+  reader from{encoded, most_state_bytes};
+  return encoded.empty() || into.decode(into.state, from);
+}
+
 const char* encode_state(const state_codec& from, std::vector<std::byte>& into) {
   writer to{into};
   from.encode(from.state, to);

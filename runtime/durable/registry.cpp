@@ -60,6 +60,7 @@ bool durable_registry::has_other_writers(core& home) {
 
 result<void> durable_registry::add(const std::string& id, const std::string& path,
                                    stored_types types) {
+  if (const result<void> checked = check_state_has_no_ref(id, types); !checked) return checked;
   if (on_group_added && types.state.own) on_group_added(id, *types.state.own);
   const std::lock_guard lock{mutex_};
   entry& known = groups_.try_emplace(id, entry{path}).first->second;

@@ -24,6 +24,18 @@ void find_ref_fields(const schema_node& value, const schema& own, const std::str
 
 }  // namespace
 
+result<void> check_state_has_no_ref(std::string_view id, const stored_types& types) {
+  const schema* const type = types.state.own;
+  std::set<std::string> paths;
+  if (type) find_ref_fields(parse_shape(type->shape), *type, {}, paths);
+  if (paths.empty()) return {};
+  return error{errc::invalid,
+               std::string{types.rows_of ? "a row" : "the state"} + " of \"" + std::string{id} +
+                   "\" contains a ref, which would be empty when it is read from the store: " +
+                   std::string{type->type_name} + ", field " + *paths.begin() +
+                   "; store a key instead, and address the actor through its group or a channel"};
+}
+
 void warn_of_stored_refs(const cell& where, std::string_view id, const stored_types& types) {
   if (!listens(where, log_level::warning)) return;
   std::set<std::string_view> checked;
@@ -40,7 +52,6 @@ void warn_of_stored_refs(const cell& where, std::string_view id, const stored_ty
           fields);
     }
   };
-  if (types.state.own) check(*types.state.own, types.rows_of ? "a row" : "the state");
   for (const schema_use& use : types.events) {
     if (use.role == data_role::reply) check(*use.of, "the reply under an idempotency key");
     // A request under an idempotency key is only compared with its repeats.

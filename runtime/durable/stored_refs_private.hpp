@@ -7,8 +7,10 @@
 
 namespace coppice::detail {
 
-/// A ref is stored as nil, because its address ends with its process. This logs a warning for each
-/// of the types that contains a ref, at any depth.
+/// A ref is stored as nil, because its address ends with its process. Fails if the state or the row
+/// contains one, at any depth.
+result<void> check_state_has_no_ref(std::string_view id, const stored_types& types);
+/// Logs a warning for each message or reply that contains a ref. Those are only sometimes stored.
 void warn_of_stored_refs(const cell& where, std::string_view id, const stored_types& types);
 
 }  // namespace coppice::detail

@@ -184,7 +184,6 @@ void stored_turns::fail(const event_type& event) {
 }
 
 void stored_turns::end(stored_request* x, result<done> outcome) {
-  current_ = nullptr;
   if (x && outcome && !x->value.reminder.empty()) {
     // The zone may have been removed while the handler ran.
     if (const std::string_view zone = missing_zone_of(x->value); !zone.empty())
@@ -193,6 +192,7 @@ void stored_turns::end(stored_request* x, result<done> outcome) {
     owner_.outbox().finish_reminder(x->value, owner_.wall_now());
   }
   owner_.end(x ? new deferred_reply<stored_message>{x, std::move(outcome)} : nullptr);
+  current_ = nullptr;
 }
 
 }  // namespace coppice::detail

@@ -92,8 +92,14 @@ struct presence_lease {
 template <>
 struct handler_wrapper<http::connected> {
   static constexpr presence_lease one{};
+  template <class T>
+  static constexpr bool may_fail = returns_errors<T, http::connected>;
 };
 template <>
-struct handler_wrapper<http::disconnected> : handler_wrapper<http::connected> {};
+struct handler_wrapper<http::disconnected> {
+  static constexpr presence_lease one{};
+  template <class T>
+  static constexpr bool may_fail = returns_errors<T, http::disconnected>;
+};
 
 }  // namespace coppice::detail

@@ -70,7 +70,7 @@ struct result_handler {
     } else {
       persister& caller = durable_turns::persister_of(object);
       const auto same = check_caller(caller, stored.generation);
-      return end_result_turn(caller, same ? result<done>{object.on(unpack(stored))} : same.error());
+      return same ? result<done>{object.on(unpack(stored))} : result<done>{same.error()};
     }
   }
 
@@ -90,13 +90,15 @@ struct result_handler {
     const activity_result<E> event = unpack(stored);
     auto handling = object.on(event);
     auto returned = co_await handling;
-    co_return end_result_turn(caller, std::move(returned));
+    co_return result<done>{std::move(returned)};
   }
 };
 
 template <class E>
 struct handler_wrapper<stored_result<E>> {
   static constexpr result_handler one{};
+  template <class T>
+  static constexpr bool may_fail = returns_errors<T, activity_result<E>>;
 };
 
 }  // namespace detail

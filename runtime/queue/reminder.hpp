@@ -54,8 +54,8 @@ void remind_at(durable<State, Es...>& actor, std::string_view name,
   detail::remind(actor, {name, detail::reminder_ms(when.time_since_epoch()), 0, false}, event);
 }
 
-/// Sets a reminder that delivers `event` to this actor after `delay`. In `started()`, it postpones
-/// a reminder with the same event only if that is not due yet.
+/// Sets a reminder that delivers `event` to this actor after `delay`. In `started()`, the same
+/// event as before leaves the reminder alone, so that activations do not postpone it.
 template <class E, class State, class... Es>
 void remind_after(durable<State, Es...>& actor, std::string_view name,
                   std::chrono::milliseconds delay, const E& event) {

@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/gap_listener.hpp>
+#include <coppice/actors/detail/one_way_request.hpp>
 #include <coppice/runtime/wire/exchange_private.hpp>
 
 #include <algorithm>
@@ -175,7 +176,9 @@ void actor_session::answer(lane on, request* x) noexcept {
   if (!closed()) {
     if (x->failed())
       refuse(on, x->seq, x->status,
-             event ? event->wire->failure(x) : static_cast<const detail::credit_node*>(x)->why,
+             x->one_way ? static_cast<const detail::one_way_request*>(x)->why()
+             : event    ? event->wire->failure(x)
+                        : static_cast<const detail::credit_node*>(x)->why,
              x->stage, x->delegated_stage);
     // This ends the session, and the caller gets `disconnected`.
     else if (reply(on, *x) == outlet::outcome::full && event)
@@ -188,7 +191,7 @@ void actor_session::answer(lane on, request* x) noexcept {
 outlet::outcome actor_session::reply(lane on, request& x) {
   draft to{message_kind::reply, this};
   to.unsigned_integer(x.seq);
-  if (x.type->event) x.type->event->wire->encode_reply(&x, to);
+  if (x.type->event && !x.one_way) x.type->event->wire->encode_reply(&x, to);
   const auto outcome = to.ok() ? send_owed(on, to.bytes()) : outlet::outcome::too_large;
   if (outcome == outlet::outcome::too_large)
     refuse(on, x.seq, errc::unanswered,
@@ -242,14 +245,19 @@ std::uint32_t actor_session::next_correlation() noexcept {
 
 bool actor_session::await(std::uint32_t correlation, request* x) noexcept {
   std::lock_guard lock{mutex_};
-  if (closed() || pending_.size() >= with_.options.limits.pending_asks) return false;
-  return pending_.emplace(correlation, x).second;
+  const bool is_full = pending_.size() - one_way_pending_ >= with_.options.limits.pending_asks;
+  if (closed() || (is_full && !x->one_way) || !pending_.emplace(correlation, x).second)
+    return false;
+  one_way_pending_ += x->one_way ? 1 : 0;
+  return true;
 }
 
 request* actor_session::withdraw(std::uint32_t correlation) noexcept {
   std::lock_guard lock{mutex_};
   const auto found = pending_.extract(correlation);
-  return found.empty() ? nullptr : found.mapped();
+  if (found.empty()) return nullptr;
+  one_way_pending_ -= found.mapped()->one_way ? 1 : 0;
+  return found.mapped();
 }
 
 // ---- incoming messages ------------------------------------------------------------------------
@@ -290,7 +298,8 @@ void actor_session::decode(lane on, std::span<const std::byte> bytes) {
 bool actor_session::handle(message_kind what, lane on, reader& from) {
   switch (what) {
     case message_kind::event: return on_event(from);
-    case message_kind::request: return on_request(on, from);
+    case message_kind::request: return on_request(on, from, false);
+    case message_kind::one_way_request: return on_request(on, from, true);
     case message_kind::reply: return on_reply(from);
     case message_kind::failure: return on_failure(from);
     case message_kind::credit: return on_credit(on, from);
@@ -379,19 +388,20 @@ bool actor_session::on_event(reader& from) {
   return pass_on(lane::user, from, start, x);
 }
 
-bool actor_session::on_request(lane on, reader& from) {
+bool actor_session::on_request(lane on, reader& from, bool is_one_way) {
   std::uint32_t to = 0, index = 0, correlation = 0;
   std::uint64_t left = 0;
   if (!get_number(from, to) || !get_number(from, index) || !get_number(from, correlation) ||
-      !from.unsigned_integer(left))
+      (!is_one_way && !from.unsigned_integer(left)))
     return false;
-  with_.counts.asks_received.fetch_add(1, std::memory_order_relaxed);
+  (is_one_way ? with_.counts.events_received : with_.counts.asks_received)
+      .fetch_add(1, std::memory_order_relaxed);
   errc code{};
   const char* why = nullptr;
   const bool known = target(to, index, code, why);
   cell* const who = recent_.who.get();
   const event_type* const event = recent_.event;
-  if (!known || !event->wire->decode_request) {
+  if (!known || (!is_one_way && !event->wire->decode_request)) {
     if (code == errc::denied) with_.counts.denied.fetch_add(1, std::memory_order_relaxed);
     if (known) code = errc::unknown_event, why = "the event is not a request on the receiving node";
     refuse(on, correlation, code, make_cause(why, who ? who->path() : std::string{}));
@@ -404,9 +414,12 @@ bool actor_session::on_request(lane on, reader& from) {
   detail::chain_link* chain = nullptr;
   bool is_held = false;
   const tick until = deadline_after(with_.home.clock.now(), left);
-  const bool good = get_chain(from, until, chain, is_held);
+  const bool good = is_one_way || get_chain(from, until, chain, is_held);
   const auto start = from.rest();
-  request* x = good ? event->wire->decode_request(from) : nullptr;
+  request* x = nullptr;
+  if (good && !is_one_way) x = event->wire->decode_request(from);
+  else if (detail::node* const sent = good ? event->wire->decode_event(from) : nullptr)
+    x = new detail::one_way_request{sent, with_.home.clock.now()};
   if (!x) {
     detail::chain_link::release(chain);
     with_.home.dead(dead_letter_reason::malformed, event, who);
@@ -422,7 +435,7 @@ bool actor_session::on_request(lane on, reader& from) {
   x->held = is_held;
   x->remote = true;
   x->seq = correlation;
-  x->until = until;
+  if (!is_one_way) x->until = until;
   await_answer(on, *x);
   return pass_on(on, from, start, x);
 }
@@ -459,6 +472,8 @@ bool actor_session::on_reply(reader& from) {
   }
   if (!x->type->event) {
     x->type = &detail::credit_node::as_reply;
+  } else if (x->one_way) {
+    static_cast<detail::one_way_request*>(x)->succeed();
   } else if (!x->type->event->wire->decode_reply(x, from)) {
     x->type->fail(x, errc::crashed,
                   make_cause(std::string{"the reply cannot be read: "} +
@@ -545,6 +560,7 @@ void actor_session::close(std::string_view why) {
     std::lock_guard lock{mutex_};
     if (closed_.exchange(true, std::memory_order_acq_rel)) return;
     pending.swap(pending_);
+    one_way_pending_ = 0;
     recalled_.clear();
     resolving.swap(resolving_);
     std::swap(handles, handles_);
@@ -588,7 +604,7 @@ void actor_session::time(tick now) {
 
 std::size_t actor_session::pending() const {
   std::lock_guard lock{mutex_};
-  return pending_.size();
+  return pending_.size() - one_way_pending_;
 }
 
 }  // namespace coppice::wire

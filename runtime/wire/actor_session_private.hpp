@@ -154,7 +154,7 @@ class actor_session final : public detail::ref_port {
   bool handle(message_kind what, lane on, detail::reader& from);
   bool on_traced(lane on, detail::reader& from);
   bool on_event(detail::reader& from);
-  bool on_request(lane on, detail::reader& from);
+  bool on_request(lane on, detail::reader& from, bool is_one_way);
   bool pass_on(lane on, detail::reader& from, std::span<const std::byte> start, detail::node* x);
   bool refuse_wrapped(detail::node* x);
   detail::attempt::listener progress_reporter(lane on, const detail::request& x, tick timeout);
@@ -226,6 +226,7 @@ class actor_session final : public detail::ref_port {
   mutable std::mutex mutex_;
   std::uint32_t last_correlation_ = 0;
   std::unordered_map<std::uint32_t, detail::request*> pending_;
+  std::size_t one_way_pending_ = 0;  ///< of those; `limits.pending_asks` does not count them
   std::unordered_map<std::uint32_t, recalled_request> recalled_;
   std::unordered_map<std::uint32_t, sought> resolving_;
   std::deque<wanted> wanted_;

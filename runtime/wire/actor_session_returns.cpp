@@ -20,7 +20,9 @@ class actor_session::late_reply final : public detail::recalled_attempt {
     const auto found = session_->recalled_.find(correlation);
     if (found == session_->recalled_.end()) return false;
     found->second.is_awaited = true;
-    return session_->pending_.emplace(correlation, x).second;
+    const bool is_added = session_->pending_.emplace(correlation, x).second;
+    session_->one_way_pending_ += is_added && x->one_way ? 1 : 0;
+    return is_added;
   }
 
   std::uint32_t correlation = 0;
@@ -49,6 +51,7 @@ void actor_session::give_back_if(F is_returned, std::string_view why) {
       detail::answer_sink* const sink = p.second->sink();
       if (!sink || !is_returned(*sink, p.first, *p.second)) return false;
       lost.push_back(p);
+      one_way_pending_ -= p.second->one_way ? 1 : 0;
       return true;
     });
   }

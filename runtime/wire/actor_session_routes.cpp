@@ -48,7 +48,7 @@ detail::node* as_request(detail::node* sent, std::span<const std::byte> fields, 
 
 /// True if the peer may not send the event inside this `stored_message`, which is then answered.
 bool actor_session::refuse_wrapped(detail::node* x) {
-  if (x->type->kind != detail::node_kind::request) return false;  // no group accepts it one-way
+  if (!has_caller(*x)) return false;  // no group accepts it one-way
   auto* const wrapped = static_cast<detail::request_node<detail::stored_message>*>(x);
   const std::string path = recent_.who->path();
   if (may(path, wrapped->value.event)) return false;

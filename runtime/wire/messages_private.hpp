@@ -38,6 +38,7 @@ enum class message_kind : std::uint8_t {
   ended = 15,
   progress = 16,
   traced = 17,  ///< a trace context, followed by an event or a request
+  one_way_request = 18,
 };
 
 /// Names of operations that are not events but need a permission.
@@ -96,6 +97,7 @@ struct route {
   detail::call_mark mark{};  ///< of a request, without `delivery` and `original`
   detail::tick timeout = 0;  ///< of a delivery; 0: it is not one
   detail::delivery_progress progress{};
+  std::optional<detail::request_key> key{};
   std::optional<event_schema> schema{};
   bool follows_gap = false;  ///< of a channel's event: an earlier one was lost on the way here
 };

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/codec/shape.hpp>
+#include <coppice/actors/detail/one_way_request.hpp>
 #include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/runtime/wire/admin_events_private.hpp>
 #include <coppice/runtime/wire/proxy_base_private.hpp>
@@ -93,7 +94,7 @@ class proxy final : public proxy_base {
   std::uint32_t handle_now() const;
   way_for& way(const event_type& event);
   void note_schema(way_for& w) const;
-  void put_event(draft& to, const node& x, const way_for& w) const;
+  void put_event(draft& to, node& x, const way_for& w) const;
   outlet::outcome try_send(std::span<const std::byte> message);
   bool send(std::span<const std::byte> message);
   void send_owed(std::span<const std::byte> message);
@@ -241,7 +242,7 @@ void proxy::note_schema(way_for& w) const {
 }
 
 /// Writes the event and its route. A message from a newer build keeps its original bytes.
-void proxy::put_event(draft& to, const node& x, const way_for& w) const {
+void proxy::put_event(draft& to, node& x, const way_for& w) const {
   const bool asks = x.type->kind == node_kind::request;
   const detail::call_mark* const mark = asks ? static_cast<const request&>(x).mark() : nullptr;
   if (mark && mark->original &&
@@ -249,11 +250,11 @@ void proxy::put_event(draft& to, const node& x, const way_for& w) const {
     to.raw(std::as_bytes(std::span{mark->original->fields}));
     return put_route(to, x, event_schema{mark->original->shape, mark->original->names});
   }
-  w.event->wire->encode(&x, to);
+  w.event->wire->encode(&detail::carried_event(x), to);
   const auto stores_it = [](const table_entry& e) {
     return e.name == "coppice.queue" || e.name == "coppice.topic";
   };
-  if (w.shape.empty() || (!asks && std::none_of(table_.begin(), table_.end(), stores_it)))
+  if (w.shape.empty() || (!has_caller(x) && std::none_of(table_.begin(), table_.end(), stores_it)))
     return put_route(to, x);
   put_route(to, x, event_schema{w.shape, w.names});
 }
@@ -262,7 +263,7 @@ void proxy::put_event(draft& to, const node& x, const way_for& w) const {
 std::optional<detail::trace_context> proxy::trace_for_peer(detail::traced_node& x) const {
   if (!x.trace || !x.trace->has_context()) [[likely]]
     return std::nullopt;
-  if (x.type->kind == node_kind::request) {
+  if (has_caller(x)) {
     detail::begin_span(x.trace, *cell_);
     x.trace->record.kind = detail::span_kind::client;
   }
@@ -285,7 +286,7 @@ bool proxy::forward_event(node* x) {
   const bool asks = x->type->kind == node_kind::request;
   if (w.refused != errc{}) {
     // Who asks is told by the answer.
-    if (!asks && !std::exchange(w.told, true))
+    if (!has_caller(*x) && !std::exchange(w.told, true))
       at_->peer->remark("what is sent to " + at_->place() + " is lost: " + w.why);
     refuse(x, {w.refused,
                w.refused == errc::denied ? dead_letter_reason::denied
@@ -299,15 +300,18 @@ bool proxy::forward_event(node* x) {
     return true;
   }
   const auto context = trace_for_peer(*static_cast<detail::traced_node*>(x));
-  draft to{asks ? message_kind::request : message_kind::event, with_.get(), context};
+  draft to{has_caller(*x) ? message_kind::request
+           : asks         ? message_kind::one_way_request
+                          : message_kind::event,
+           with_.get(), context};
   to.unsigned_integer(handle_now());
   to.unsigned_integer(w.index);
-  std::uint32_t correlation = 0;
-  if (asks) {
+  const std::uint32_t correlation = asks ? with_->next_correlation() : 0;
+  if (asks) to.unsigned_integer(correlation);
+  const bool is_awaited_by_caller = has_caller(*x);
+  if (is_awaited_by_caller) {
     auto* r = static_cast<request*>(x);
     const tick left = r->until - now();
-    correlation = with_->next_correlation();
-    to.unsigned_integer(correlation);
     to.unsigned_integer(static_cast<std::uint64_t>(std::max<tick>(left, 0)));
     with_->put_chain(to, *r, now());
   }
@@ -324,7 +328,8 @@ bool proxy::forward_event(node* x) {
   if (outcome == outlet::outcome::too_large && to.ok() && context && !context->deferral)
     outcome = try_send(to.bytes_without_trace());
   if (outcome == outlet::outcome::taken) {
-    auto& counted = asks ? at_->peer->counts.asks_sent : at_->peer->counts.events_sent;
+    auto& counted =
+        is_awaited_by_caller ? at_->peer->counts.asks_sent : at_->peer->counts.events_sent;
     counted.fetch_add(1, std::memory_order_relaxed);
     if (!asks) detail::destroy(x);
     return true;

@@ -7,6 +7,7 @@
 #include <coppice/actors/detail/gap_listener.hpp>
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 namespace coppice::wire {
@@ -15,14 +16,15 @@ namespace {
 
 using detail::forwarding;
 
-constexpr std::size_t call_fields = 3, partition_fields = 6, attempt_fields = 10;
+constexpr std::size_t call_fields = 3, partition_fields = 6, attempt_fields = 10, key_fields = 13;
 /// The route of a one-way event is its `forwarding`, or this number.
 constexpr std::uint8_t after_gap = 3;
 
-void write_mark(detail::writer& to, const detail::call_mark& mark) {
-  const std::size_t fields = mark.delivery || mark.repeated || mark.was_held ? attempt_fields
-                             : mark.lane.empty() && mark.key.empty()         ? call_fields
-                                                                             : partition_fields;
+void write_mark(detail::writer& to, const detail::call_mark& mark, const detail::request_key* key) {
+  const std::size_t fields = key                                               ? key_fields
+                             : mark.delivery || mark.repeated || mark.was_held ? attempt_fields
+                             : mark.lane.empty() && mark.key.empty()           ? call_fields
+                                                                               : partition_fields;
   to.array(fields);
   to.unsigned_integer(mark.number);
   to.unsigned_integer(mark.oldest);
@@ -37,6 +39,18 @@ void write_mark(detail::writer& to, const detail::call_mark& mark) {
   to.integer(mark.delivery ? mark.delivery->timeout : 0);
   if (mark.delivery) detail::encode(to, mark.delivery->progress);
   else to.array(0);
+  if (!key) return;
+  to.text(key->text);
+  to.boolean(key->is_derived);
+  to.integer(key->ttl);
+}
+
+bool read_key(detail::reader& from, detail::request_key& into) {
+  std::string_view text;
+  if (!from.text(text) || !from.boolean(into.is_derived) || !from.integer(into.ttl)) return false;
+  into.text = text;
+  into.ttl = std::max<std::int64_t>(into.ttl, 0);
+  return true;
 }
 
 bool read_mark(detail::reader& from, route& into) {
@@ -56,7 +70,8 @@ bool read_mark(detail::reader& from, route& into) {
       !detail::decode(from, into.progress))
     return false;
   into.timeout = std::clamp<std::int64_t>(timeout, 0, detail::longest_wait.count());
-  return skip_rest(from, fields - attempt_fields);
+  if (fields < key_fields) return skip_rest(from, fields - attempt_fields);
+  return read_key(from, into.key.emplace()) && skip_rest(from, fields - key_fields);
 }
 
 bool read_forwarding(detail::reader& from, route& into) {
@@ -76,11 +91,12 @@ void put_route(detail::writer& to, const detail::node& x,
     const forwarding how = forwarding_of(x);
     if (x.type->fingerprint == detail::follows_gap_mark) to.unsigned_integer(after_gap);
     else if (how != forwarding::none || schema) to.unsigned_integer(std::to_underlying(how));
-  } else if (const auto* const mark = static_cast<const detail::request&>(x).mark();
-             mark && (mark->is_sent_on() || !mark->lane.empty() || mark->delivery)) {
-    write_mark(to, *mark);
-  } else if (schema) {
-    write_mark(to, {});
+  } else {
+    const auto& asked = static_cast<const detail::request&>(x);
+    const detail::call_mark* const mark = asked.mark();
+    if (mark && (mark->is_sent_on() || !mark->lane.empty() || mark->delivery))
+      write_mark(to, *mark, asked.key.get());
+    else if (schema || asked.key) write_mark(to, {}, asked.key.get());
   }
   if (!schema) return;
   to.text(schema->shape);
@@ -101,10 +117,13 @@ bool get_route(detail::reader& from, bool of_request, route& into) {
 void apply_route(route& found, detail::node& x, std::string_view peer) {
   if (!found.present) return;
   found.mark.from = peer;
-  if (x.type->kind == detail::node_kind::request)
-    detail::put_mark(static_cast<detail::request&>(x), found.mark);
-  else if (found.forwarded != forwarding::none && x.type->sent_on)
+  if (x.type->kind == detail::node_kind::request) {
+    auto& asked = static_cast<detail::request&>(x);
+    detail::put_mark(asked, found.mark);
+    if (found.key) asked.key = std::make_unique<const detail::request_key>(std::move(*found.key));
+  } else if (found.forwarded != forwarding::none && x.type->sent_on) {
     mark_forwarded(x, found.forwarded == forwarding::held);
+  }
 }
 
 }  // namespace coppice::wire

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/one_way_request.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -176,7 +177,55 @@ class forwarded_request final : public answer_sink {
   const bool remote_;
 };
 
+/// The caller of a `one_way_request`. It deletes itself with the answer.
+class one_way_sender final : public answer_sink, public pool_allocated {
+ public:
+  explicit one_way_sender(std::shared_ptr<group_ledger> ledger) noexcept
+      : ledger_(std::move(ledger)) {
+    ++ledger_->one_way;
+  }
+
+  void answered(request* x) noexcept override {
+    if (x->failed()) {
+      const auto& failed = *static_cast<one_way_request*>(x);
+      const dead_letter_reason reason = reason_of(*x);
+      const bool has_advice = reason == dead_letter_reason::overflow && failed.why();
+      ledger_->group->home().dead(reason, failed.event(), ledger_->group.get(),
+                                  has_advice ? failed.why()->what : std::string_view{});
+    }
+    destroy(x);
+    --ledger_->one_way;
+    delete this;
+  }
+
+ private:
+  static dead_letter_reason reason_of(const request& failed) noexcept {
+    using enum dead_letter_reason;
+    switch (failed.status) {
+      case errc::overloaded:
+      case errc::limit: return overflow;
+      case errc::restarting: return restarting;
+      case errc::unknown_event: return unknown_event;
+      case errc::unreachable: return unreachable;
+      case errc::denied: return denied;
+      case errc::parked: return parked;
+      case errc::crashed: return crashed;
+      case errc::disconnected:
+      case errc::timeout: return unconfirmed;
+      default: return failed.stage == request_stage::begun ? crashed : stopped;
+    }
+  }
+
+  const std::shared_ptr<group_ledger> ledger_;
+};
+
 }  // namespace
+
+request* make_one_way_request(node* event, std::shared_ptr<group_ledger> ledger) {
+  request* const x = new one_way_request{event, ledger->group->now()};
+  x->from(new one_way_sender{std::move(ledger)});
+  return x;
+}
 
 const node_type group_news::type_record{&discard, nullptr, node_kind::control};
 

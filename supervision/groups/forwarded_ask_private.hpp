@@ -42,6 +42,7 @@ struct group_ledger {
   std::vector<std::atomic<tick>> shed_at;
   std::vector<reply_history> history;  ///< likewise; only for replicas in a cluster
   std::atomic<std::uint32_t> for_others{0};  ///< how many requests in flight came from other nodes
+  std::atomic<std::uint32_t> one_way{0};  ///< the `one_way_request`s that await their answers
   std::atomic<bool> awaited{false};  ///< the next reply must notify the group
 
   std::mutex mutex;  ///< protects the members below
@@ -62,6 +63,9 @@ struct routed_request {
   /// It has left a node that may have executed it.
   bool is_retry() const noexcept { return losses > 0 || recalls > 0; }
 };
+
+/// Wraps a one-way message. If the request fails for good, the message becomes a dead letter.
+request* make_one_way_request(node* event, std::shared_ptr<group_ledger> ledger);
 
 /// Fails the request without further retries. If it may have been executed, `disconnected` replaces
 /// any code other than `timeout`.

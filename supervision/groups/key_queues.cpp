@@ -54,14 +54,15 @@ void keyed_group::router::plan_retry(known_queue& q) {
 }
 
 /// False: it keeps waiting.
-bool keyed_group::router::serve_event(const std::string& key, waiting_message& x) {
+bool keyed_group::router::serve_event(const std::string& key, std::uint64_t order,
+                                      waiting_message& x) {
   using enum placement::destination::kind;
   const placement::destination to = rules().route(key, now());
   if (is_refusing() || (to.what == no_host && now() - x.since >= event_wait_for_host_ms))
     discard(x.event, dead_letter_reason::stopped, *group_.cell_);
-  else if (to.what != send || group_.cell_->state() == cell_state::stopping) return false;
-  else if (to.node == placement::here) group_.serve(std::string{key}, x.event, true);
-  else forward_event(x.event, to.node, true);
+  else if (group_.cell_->state() == cell_state::stopping ||
+           !send_event(key, x.event, order, x.was_held))
+    return false;
   held_reserve_.settle(--held_events_, max_held_events);
   return true;
 }
@@ -87,7 +88,7 @@ void keyed_group::router::serve(const std::string& key, bool has_new_route) {
   for (; !q.messages.empty(); q.messages.erase(q.messages.begin()), q.rounds = 0) {
     auto& [order, x] = *q.messages.begin();
     if (x.event) {
-      if (!serve_event(found->first, x)) break;
+      if (!serve_event(found->first, order, x)) break;
       continue;
     }
     const tick until = x.what->until;

@@ -6,6 +6,7 @@
 #include <coppice/actors/detail/postponable.hpp>
 #include <coppice/actors/system.hpp>
 
+#include <algorithm>
 #include <utility>
 
 namespace coppice::detail {
@@ -18,6 +19,15 @@ placement_kind kind_of(const keyed_limits& limits, bool durable) {
   using enum placement_kind;
   if (limits.alone) return durable ? durable_singleton : plain_singleton;
   return durable ? durable_keys : plain_keys;
+}
+
+/// How many messages a key may have in flight when a one-way message is sent, if the group has
+/// `in_group` of those. Each takes memory here, and an entry in the actor's record. A few slow keys
+/// never stop the others.
+std::uint32_t one_way_window(std::uint32_t in_group) noexcept {
+  constexpr std::uint32_t most_for_key = 1'024, most_for_group = 32'768, share = 8;
+  const std::uint32_t free = most_for_group - std::min(in_group, most_for_group);
+  return std::clamp<std::uint32_t>(free / share, 1, most_for_key);
 }
 
 }  // namespace
@@ -86,16 +96,37 @@ void keyed_group::router::take(std::string&& key, node* x, forwarding how) {
 }
 
 void keyed_group::router::take_event(std::string&& key, node* x, bool was_held) {
-  if (!is_waiting(key))
-    if (const auto to = rules().route(key, now()); to.what == route_kind::send) {
-      if (to.node == placement::here) return group_.serve(std::move(key), x, was_held);
-      return forward_event(x, to.node, was_held);
-    }
+  if (!is_waiting(key) && send_event(key, x, ++order_, was_held)) return;
   if (!budget_.fits(weight_of(*x)) ||
       (held_events_ >= max_held_events && !held_reserve_.admits(*group_.cell_->home().reserve, *x)))
     return discard(x, dead_letter_reason::overflow, *group_.cell_);
   ++held_events_;
-  enqueue(key, ++order_, {{}, x, now(), budget_.take(weight_of(*x))});
+  was_held = was_held || rules().route(key, now()).what != route_kind::send;
+  enqueue(key, ++order_, {{}, x, now(), budget_.take(weight_of(*x)), was_held});
+}
+
+/// Returns false if the message has to wait.
+bool keyed_group::router::send_event(const std::string& key, node* x, std::uint64_t order,
+                                     bool was_held) {
+  if (!durable_ || !context_.rules.number_one_way_messages) {
+    const auto [what, to] = rules().route(key, now());
+    if (what != route_kind::send) return false;
+    if (to == placement::here) group_.serve(std::string{key}, x, was_held);
+    else forward_event(x, to, was_held);
+    return true;
+  }
+  routed_request carried{.call =
+                             std::make_shared<pending_ask>(pending_, key, order, context_.node)};
+  if (!carried.call->fits_window(one_way_window(ledger_->one_way)) ||
+      carried.call->backoff_until() > now())
+    return false;
+  const std::optional<std::uint32_t> to = destination_of(carried);
+  if (!to) return false;
+  carried.what = make_one_way_request(x, ledger_);
+  if (group_.limits_.always > 0) carried.call->tells_key();
+  if (was_held) carried.call->note_wait();
+  send_to(carried, *to);
+  return true;
 }
 
 void keyed_group::router::forward_event(node* x, std::uint32_t to, bool was_held) {
@@ -137,32 +168,37 @@ moving_item keyed_group::router::adopt(const std::string& key, request* x) {
   return placeholder;
 }
 
+/// Nothing: the request has to wait.
+std::optional<std::uint32_t> keyed_group::router::destination_of(const routed_request& x) {
+  if (wrong_store_ || group_.cell_->state() == cell_state::stopping) return std::nullopt;
+  const auto [what, to] = rules().route(x.call->key(), now());
+  if (what != route_kind::send || (to == placement::here && hold_ != group_hold::none))
+    return std::nullopt;
+  // Preserves a sender's order: requests in flight at another node must be answered first.
+  if (context_.rules.one_place_at_a_time && !x.call->may_go_to(to)) return std::nullopt;
+  if (x.losses > 0 && !placed_.has_survived(to)) return std::nullopt;
+  if (!x.call->has_number() && durable_ &&
+      context_.last_request_id.load(std::memory_order_relaxed) == 0)
+    return std::nullopt;
+  return to;
+}
+
 /// Returns false if the request has to wait.
 bool keyed_group::router::send(routed_request& x) {
-  const std::string& key = x.call->key();
-  if (wrong_store_ || group_.cell_->state() == cell_state::stopping) return false;
-  const auto [what, to] = rules().route(key, now());
-  if (what != route_kind::send || (to == placement::here && hold_ != group_hold::none))
-    return false;
-  if (context_.rules.one_place_at_a_time) {
-    // After a failure, the old actor may still have earlier messages of the same sender. A
-    // substitute that only other nodes keep busy has none, and may never become idle.
-    if (to != placement::here && durable_ && !group_.limits_.alone && group_.is_busy(key, true))
-      return false;
-    // Preserves a sender's order: requests in flight at another node must be answered first.
-    if (!x.call->may_go_to(to)) return false;
-  }
-  if (x.losses > 0 && !placed_.has_survived(to)) return false;
-  std::atomic<std::uint64_t>& last = context_.last_request_id;
+  const std::optional<std::uint32_t> to = destination_of(x);
+  if (to) send_to(x, *to);
+  return to.has_value();
+}
+
+void keyed_group::router::send_to(routed_request& x, std::uint32_t to) {
   const bool is_new = !x.call->has_number();
-  if (is_new && durable_ && last.load(std::memory_order_relaxed) == 0) return false;
   // Only durable actors remember request ids across restarts of this node.
-  x.call->goes_to(to, !is_new ? 0 : durable_ ? ++last : x.call->order(), now());
+  x.call->goes_to(to, !is_new ? 0 : durable_ ? ++context_.last_request_id : x.call->order(), now());
   begin_forwarding(x, ledger_, to, durable_);
-  if (to == placement::here) group_.serve(std::string{key}, x.what, x.call->mark().was_held);
+  if (to == placement::here)
+    group_.serve(std::string{x.call->key()}, x.what, x.call->mark().was_held);
   else if (is_new) placed_.group_on(to)->send(x.what);
   else placed_.group_on(to)->admit(x.what);
-  return true;
 }
 
 void keyed_group::router::came_back(routed_request&& x, std::size_t from_place) {

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <random>
 #include <string>
 #include <unordered_map>
@@ -81,6 +82,7 @@ class keyed_group::router final : placement_shell::owner {
     node* event = nullptr;
     tick since = 0;
     wait_budget::share weight{};
+    bool was_held = true;  ///< false: only earlier messages to the same host have delayed it
   };
   /// The messages that wait for one key. Only the first can be sent.
   struct key_queue {
@@ -102,7 +104,10 @@ class keyed_group::router final : placement_shell::owner {
 
   void take_event(std::string&& key, node* x, bool was_held);
   void take_request(std::string&& key, request* x);
+  bool send_event(const std::string& key, node* x, std::uint64_t order, bool was_held);
+  std::optional<std::uint32_t> destination_of(const routed_request& x);
   bool send(routed_request& x);
+  void send_to(routed_request& x, std::uint32_t to);
   void forward_event(node* x, std::uint32_t to, bool was_held);
   void refuse(request* x, errc code, std::string why) const;
   std::string why_none(const std::string& key);
@@ -112,7 +117,7 @@ class keyed_group::router final : placement_shell::owner {
   void enqueue(const std::string& key, std::uint64_t order, waiting_message x);
   void serve(const std::string& key, bool has_new_route);
   void serve_all();
-  bool serve_event(const std::string& key, waiting_message& x);
+  bool serve_event(const std::string& key, std::uint64_t order, waiting_message& x);
   void give_up_waiting(waiting_message& x);
   void plan_retry(known_queue& q);
   void set_alarm();

@@ -164,7 +164,7 @@ bool keyed_group::is_stalled(const std::string& key) const {
 /// leave no room for the keys of the other shards.
 bool keyed_group::admit_stalled(const std::string& key) {
   if (limits_.always > 0 || all_.contains(key)) return true;
-  while (!stalled_.empty() && !(is_busy(stalled_.front(), false) && is_stalled(stalled_.front())))
+  while (!stalled_.empty() && !(is_busy(stalled_.front()) && is_stalled(stalled_.front())))
     stalled_.pop_front();
   const std::size_t quarter = limits_.most / 4;
   if (stalled_.size() > quarter && all_.size() + quarter >= limits_.most) return false;
@@ -194,8 +194,7 @@ void keyed_group::give(entry& to, node* x, bool was_held) const {
   }
   const auto deliver = [&] { return is_admitted ? to.actor->admit(x) : to.actor->send(x); };
   ++to.uses;
-  to.has_had_events = to.has_had_events || x->type->kind != node_kind::request;
-  if (x->type->kind != node_kind::request) return deliver();
+  if (!has_caller(*x)) return deliver();
   if (core& home = cell_->home(); home.is_screening && to.actor->state() == cell_state::down)
     if (const std::optional<error> why = home.screen->refusal_of_start(*to.actor, false))
       return refuse_screened(*to.actor, x, *why);
@@ -366,10 +365,9 @@ void keyed_group::set_alarm() {
   cell_->expect(alarm_, by_age_.front()->asked_at + limits_.idle.count() + 1);
 }
 
-bool keyed_group::is_busy(const std::string& key, bool only_events) const {
+bool keyed_group::is_busy(const std::string& key) const {
   const auto found = all_.find(key);
-  return found != all_.end() && (!only_events || found->second.has_had_events) &&
-         !has_ended(found->second) && !is_itself_idle(found->second);
+  return found != all_.end() && !has_ended(found->second) && !is_itself_idle(found->second);
 }
 
 void keyed_group::leave(entry& e) {

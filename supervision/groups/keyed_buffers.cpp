@@ -75,7 +75,7 @@ bool keyed_group::hold(entry& e, node* x, bool was_held) {
   }
   // A pause must not build up the backlog for which a request is shed.
   const bool may_be_shed =
-      x->type->kind == node_kind::request && e.actor->depth() == 0 &&
+      has_caller(*x) && e.actor->depth() == 0 &&
       (children_have_max_wait() ||
        shedding_priority(*static_cast<request*>(x)) == priority_level::optional);
   if (e.is_paused) router_->on_held(*e.key, *x, is_awaited || !has_room || may_be_shed);

@@ -49,6 +49,13 @@ bool pending_ask::may_go_to(std::size_t place) const {
   return may_go;
 }
 
+bool pending_ask::fits_window(std::uint32_t most) const {
+  const std::lock_guard lock{pending_->mutex_};
+  const bool fits = at_->second.in_flight < most;
+  at_->second.is_awaited = at_->second.is_awaited || !fits;
+  return fits;
+}
+
 void pending_ask::back_off(tick now) {
   const std::lock_guard lock{pending_->mutex_};
   pending_asks_by_key::key_state& state = at_->second;

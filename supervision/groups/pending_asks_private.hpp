@@ -75,6 +75,8 @@ class pending_ask {
 
   /// False if other requests for the key must be answered or returned first.
   bool may_go_to(std::size_t place) const;
+  /// False if the key has `most` requests in flight, and this one has to wait for a reply.
+  bool fits_window(std::uint32_t most) const;
   /// A host has refused the request. The key's requests then wait for a backoff, and the first goes
   /// ahead alone.
   void back_off(tick now);

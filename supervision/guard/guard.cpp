@@ -82,6 +82,7 @@ void guard::dispatcher::ask(guarded_ask& x) {
     record_outcome(x, false, name(errc::failed));
     return give_up(x, errc::failed, "the event's copy constructor has thrown");
   }
+  event->copy_key_of(*x.what);
   if (++x.tries > 1) repeats_.add(1);
   request* const copy = prepare(x, event);
   if (!copy) return;  // its reply is already on the way

@@ -62,7 +62,11 @@ class counter : public durable<value, order> {
       co_await working;
     }
     ++mine.n;
-    if (o.what == step::pass_on) co_return error{errc::overloaded, "a dependency is busy"};
+    if (o.what == step::pass_on) {
+      auto counted = commit(*this);
+      co_await counted;
+      co_return error{errc::overloaded, "a dependency is busy"};
+    }
     co_return mine;
   }
 

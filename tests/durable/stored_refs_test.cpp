@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// The warning about refs in stored types.
+// Refs in stored types: an error for a state or a row, and a warning for a message or a reply.
 #include <coppice/runtime/durable/table.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 #include <coppice/runtime/single/singleton.hpp>
@@ -7,6 +7,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -46,11 +47,27 @@ struct find_session {
 
 constexpr table<int, std::vector<ref<>>> watchers{.name = "watchers"};
 
-struct device : durable<device_state, attach, find_session> {
-  static constexpr auto collections = std::tuple{watchers};
+struct plain_state {
+  int number = 0;
+};
+template <class State>
+struct device_with : durable<State, attach, find_session> {
   done on(const attach&) { return {}; }
   device_session on(const find_session&) { return {}; }
 };
+
+using device = device_with<plain_state>;
+struct watched_device : device {
+  static constexpr auto collections = std::tuple{watchers};
+};
+
+/// Why the tree does not start.
+std::string refusal_of(const std::function<void(children&)>& build) {
+  groups_tools::stage s;
+  const supervised_tree tree{s.run.system(), "app", build};
+  s.run.run_until_idle();
+  return tree.ended() ? tree.ended()->text() : "it has started";
+}
 
 struct subscribers {
   std::vector<ref<attach>> all{};
@@ -68,7 +85,7 @@ struct publisher : durable<subscribers, publish> {
 
 }  // namespace
 
-TEST_CASE("each ref in a stored type gets a warning at the start, with its type and field") {
+TEST_CASE("each ref in a message or a reply gets a warning at the start, with its type and field") {
   groups_tools::stage s;
   s.store.write_always();
   s.plant([](children& top) { top.queue<attach>("arrivals", top.keyed<device>("devices")); });
@@ -79,22 +96,19 @@ TEST_CASE("each ref in a stored type gets a warning at the start, with its type 
       return has("through a channel") && std::all_of(parts.begin(), parts.end(), has);
     });
   };
-  CHECK(warnings_with({"device_state", "field=sessions.peer", "the state"}) == 1);
-  CHECK(warnings_with({"devices/watchers", "field=value", "a row"}) == 1);
   CHECK(warnings_with({"attach", "field=connection", "reminder"}) == 1);
   CHECK(warnings_with({"attach", "field=connection", "arrivals"}) == 1);
-  CHECK(warnings_with({"device_session", "field=peer", "a reply"}) == 1);
-  CHECK(warnings_with({}) == 5);
+  CHECK(warnings_with({"device_session", "field=peer", "reply"}) == 1);
+  CHECK(warnings_with({}) == 3);
 }
 
-TEST_CASE("a singleton whose state has a typed ref gets one warning, however often it commits") {
-  groups_tools::stage s;
-  s.store.write_always();
-  ref<publish> news;
-  s.plant([&news](children& top) { news = top.singleton<publisher>("news"); });
-  for (int i = 0; i < 3; ++i) REQUIRE(s.run.ask(news, publish{}));
-  CHECK(std::ranges::count_if(s.run.logged(), [](const std::string& line) {
-          return line.find("a stored type contains a ref") != std::string::npos &&
-                 line.find("subscribers") != std::string::npos;
-        }) == 1);
+TEST_CASE("a ref in a state or a row fails the start, with its type and field") {
+  using doctest::Contains;
+  CHECK(refusal_of([](children& top) {
+          top.keyed<device_with<device_state>>("devices");
+        }).c_str() == Contains("device_state, field sessions.peer; store a key instead"));
+  CHECK(refusal_of([](children& top) { top.keyed<watched_device>("devices"); }).c_str() ==
+        Contains("a row of \"devices/watchers\" contains a ref"));
+  CHECK(refusal_of([](children& top) { top.singleton<publisher>("news"); }).c_str() ==
+        Contains("the state of \"news\" contains a ref"));
 }

@@ -46,7 +46,7 @@ struct purchase_appended {
 struct shop_script {
   int deferrals = 1;  ///< the first runs defer the event
   int stage_step = 0;  ///< what a deferral adds to its stage
-  bool fails = false;  ///< a run that defers returns an error
+  bool fails = false;  ///< a run that defers commits, and then returns an error
   int applied = 0;
   int parts = 0;  ///< a deferral first sends so many events with other stages
   int parts_per_build = INT_MAX;  ///< further ones fail
@@ -57,11 +57,11 @@ template <class Purchase>
 class shop : public durable<history, Purchase> {
  public:
   shop(shop_script* script, const ref<Purchase>* queue) : script_(*script), queue_(*queue) {}
-  result<done> on(const Purchase& p) {
+  task<result<done>> on(const Purchase& p) {
     if (script_.deferrals == 0) {
-      if (script_.parts_per_build-- <= 0) return retry_later("this build has done its share");
+      if (script_.parts_per_build-- <= 0) co_return retry_later("this build has done its share");
       ++script_.applied;
-      return done{};
+      co_return done{};
     }
     --script_.deferrals;
     for (int part = 1; part <= script_.parts; ++part)
@@ -72,8 +72,10 @@ class shop : public durable<history, Purchase> {
       if constexpr (requires { next.discount; }) next.discount += script_.copies > 1 ? 1 : 0;
       deliver(*this, queue_, next);
     }
-    if (script_.fails) return retry_later("the shop is closed");
-    return done{};
+    if (!script_.fails) co_return done{};
+    auto committed = commit(*this);
+    co_await committed;
+    co_return retry_later("the shop is closed");
   }
 
  private:

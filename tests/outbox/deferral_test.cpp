@@ -424,9 +424,9 @@ class splitter : public durable<split_state, payment, count_payments> {
       remind_after(*this, "part", 1s, payment{p.till, p.request, 1});
     }
     if (script_.failures == 0) co_return done{};
-    if (script_.failures == 1) co_return retry_later("not yet");
     auto committed = commit(*this);
     co_await committed;
+    if (script_.failures == 1) co_return retry_later("not yet");
     throw std::runtime_error{"after the commit"};
   }
   takings on(const count_payments&) const { return {state().payments}; }
@@ -455,7 +455,7 @@ struct splitter_site : site {
 
 }  // namespace
 
-TEST_CASE("a deferral is kept if its run then fails, or crashes after a commit") {
+TEST_CASE("a committed deferral is kept if its run then fails or crashes") {
   for (const int failures : {1, 2})
     for (const bool is_retry_first : {false, true}) {
       INFO(failures, " ", is_retry_first);

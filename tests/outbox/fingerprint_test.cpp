@@ -200,15 +200,17 @@ TEST_CASE("this build and release 9174f75 match each other's rows for idempotenc
   const ride_v1 event{.route = {"x", "y"}, .labels = {1, 2, 3}};
   taxi_site s;
   REQUIRE(s.ask_build(event));
-  CHECK(s.only_row() == golden_key_row("with-request-time"));
+  CHECK(s.only_row() == golden_key_row("with-request"));
   released_key_row as_released;
   REQUIRE(detail::read_value(s.only_row(), as_released));
   CHECK(detail::row_value(as_released) == golden_key_row("released"));
 
   const std::string key = s.store.records().all().lower_bound("i/")->first;
-  s.store.records().write(store::change{"x", 0, {}, false, {{key, golden_key_row("released")}}});
-  CHECK(s.ask_build(event).value().paid == 500);
-  CHECK(fails_with(s.ask_build(ride_v1{}), errc::invalid, "other content"));
+  for (const char* const row : {"released", "with-request-time"}) {
+    s.store.records().write(store::change{row, 0, {}, false, {{key, golden_key_row(row)}}});
+    CHECK(s.ask_build(event).value().paid == 500);
+    CHECK(fails_with(s.ask_build(ride_v1{}), errc::invalid, "other content"));
+  }
   CHECK(s.runs == 1);
 }
 

@@ -343,6 +343,15 @@ TEST_CASE("a reminder that is set again in `started` keeps its attempts and its 
   CHECK(s.queue("accounts.inbox").dead == 1);
 }
 
+TEST_CASE("activations do not postpone a reminder that `started` sets with a delay") {
+  site s;
+  s.spec.passivate_after = 1s;
+  s.how.at_start = [](account& a) { remind_after(a, "r", 1min, ring{"r"}); };
+  s.start();
+  for (int i = 0; i < 7; ++i, s.run.advance(10s)) s.seen_by("ann");
+  CHECK(s.seen_by("ann") == texts{"r"});
+}
+
 TEST_CASE("`started` still moves a reminder to another time") {
   alarm_site s;
   auto when = s.run.wall_time() + 1min;

@@ -247,7 +247,7 @@ TEST_CASE("only durable keys leave a preferred node that is unready or pauses") 
 }
 
 TEST_CASE(
-    "a durable singleton's substitute keeps a one-way message whose handler meets a conflict") {
+    "a durable singleton applies each message once while its substitute and its owner compete") {
   constexpr int sender = 7;
   for (int takes_ms = 200; takes_ms < 210; takes_ms += 3) {
     CAPTURE(takes_ms);
@@ -256,13 +256,13 @@ TEST_CASE(
     cluster_of_groups c{settings};
     c.start();
     c.run.stall(1, 2s);
-    c.send(0, durable_singleton, {"x"});  // node 1 commits this when it goes on
+    c.send(0, durable_singleton, {"x"});  // node 1 has a copy when it goes on
     c.run.advance(1900ms);
     c.begin(0, durable_singleton, {.id = "x", .takes_ms = takes_ms});
     c.run.advance(10ms);
     c.send(0, durable_singleton, {"x", sender, 1, 500});
     c.run.advance(5s);
-    CHECK(c.handled(sender) == std::vector{1});
+    CHECK(c.ask(0, durable_singleton, {"x"}).value().count == 4);
   }
 }
 

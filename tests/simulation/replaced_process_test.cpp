@@ -42,7 +42,11 @@ struct slow_recorder : durable<history, add_number, get_history> {
     if (!request.reads.empty()) {
       auto asked = ask(*group, get_history{request.reads}, 5s);
       const auto reply = co_await asked;
-      if (!reply && request.records_failure) change().numbers.push_back(-1);
+      if (!reply && request.records_failure) {
+        change().numbers.push_back(-1);
+        auto recorded = commit(*this);
+        co_await recorded;
+      }
       if (!reply) co_return reply.error();
     }
     auto working = pause(200ms);

@@ -183,15 +183,15 @@ TEST_CASE_FIXTURE(plant, "a durable turn lasts until its commit, and is retried 
   REQUIRE(run.ask(meters, reading{}));
   follow(first_in(meters).address);
   records.outage(true);
-  run.send(meters, reading{"fail"});
-  auto asked = run.begin_ask(meters, reading{"deliver"});
+  run.send(meters, reading{"deliver"});
+  auto asked = run.begin_ask(meters, reading{"fail"});
   CHECK(seen().empty());
   records.outage(false);
   run.advance(5s);
   const auto turns = tail->take().records;
   REQUIRE(turns.size() == 3);
-  CHECK((turns[0].outcome == "invalid" && turns[0].duration >= 100ms));
-  CHECK((turns[1].outcome == "ok" && turns[1].duration >= 100ms));
+  CHECK((turns[0].outcome == "ok" && turns[0].duration >= 100ms));
+  CHECK((turns[1].outcome == "invalid" && turns[1].duration >= 100ms));
   CHECK(turns[2].event == "reading");  // from the inbox
 
   records.outage(true);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/envelope.hpp>
+#include <coppice/actors/detail/one_way_request.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
 
 #include <string>
@@ -20,6 +21,7 @@ struct group_event {
   }
   template <class E>
   static std::string key_in(const node& x) {
+    if (is_one_way_request(x)) return key_in<E>(static_cast<const one_way_request&>(x).event());
     if constexpr (request_event<E>)
       if (x.type->kind == node_kind::request)
         return detail::key_of(static_cast<const request_node<E>&>(x).value);

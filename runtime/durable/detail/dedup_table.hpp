@@ -6,6 +6,7 @@
 #include <coppice/runtime/durable/detail/collection_ledger.hpp>
 #include <coppice/runtime/durable/detail/commit_log.hpp>
 #include <coppice/runtime/durable/detail/delivery_log.hpp>
+#include <coppice/runtime/durable/detail/derived_keys.hpp>
 #include <coppice/runtime/durable/detail/outbox_ledger.hpp>
 
 #include <cstddef>
@@ -56,10 +57,13 @@ class dedup_table {
   bool has_unacknowledged() const noexcept;
 
   bool has_answers() const noexcept { return bytes_ > 0; }
+  /// A one-way message without a stored answer counts as new, so its entry leaves a mark.
   void forget_answers();
 
   /// Whether the record is needed even without a state.
-  bool outlives_state() const noexcept { return has_deliveries() || outbox.counter != 0; }
+  bool outlives_state() const noexcept {
+    return has_deliveries() || outbox.counter != 0 || !requests.empty();
+  }
 
   /// `names`: the hashes of the state's field names. They are kept in an entry without a node,
   /// because that is the one place in a record where older releases skip them.
@@ -72,6 +76,8 @@ class dedup_table {
   /// Stored as entries named `@`, which older releases preserve.
   commit_log commits;
   collection_ledger collections;
+  /// Stored as entries whose names begin with `?`.
+  saved_counts_by_origin requests;
   /// Of a journal's entry, which is stored like a record. In milliseconds since 1970.
   std::int64_t appended_at = 0;
 

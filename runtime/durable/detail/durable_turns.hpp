@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/one_way_request.hpp>
 #include <coppice/runtime/durable/detail/idempotency.hpp>
 #include <coppice/runtime/durable/detail/key_definition.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
@@ -49,7 +50,21 @@ inline constexpr bool is_topic_partition = false;
 template <class State>
 inline constexpr bool is_partition_state = false;
 
-/// For an event of the runtime, a specialisation has an object `one` whose `run` calls the handler.
+template <class R>
+struct handler_value {
+  using type = R;
+};
+template <class R>
+struct handler_value<task<R>> : handler_value<R> {};
+
+/// Whether the handler of the request `E` returns more than its reply.
+template <class T, class E>
+inline constexpr bool returns_errors = !std::is_same_v<
+    typename handler_value<decltype(std::declval<T&>().on(std::declval<const E&>()))>::type,
+    typename E::reply>;
+
+/// For an event of the runtime, a specialisation has an object `one` whose `run` calls the handler,
+/// and `may_fail<T>`, which tells whether that handler can return an error.
 template <class E>
 struct handler_wrapper {};
 
@@ -119,7 +134,7 @@ struct durable_turns {
   static constexpr void install(actor_type& t) {
     t.started = &started<T>;
     t.stopping = &stopping<T>;
-    if constexpr (!is_queue_partition<T>) t.dispatch = &dispatch<T>;
+    t.dispatch = &dispatch<T>;
     t.screens_itself = &T::template events<keyed_requests>::template contain<T>;
   }
 
@@ -145,9 +160,17 @@ struct durable_turns {
       });
       return asked_for ? dispatch_result::kept : dispatch_result::done;
     }
-    if (asked_for && k.intercept(static_cast<request*>(x))) return dispatch_result::kept;
-    k.begin(is_task<returned>, persister::trigger::event,
-            asked_for ? static_cast<request*>(x)->mark() : nullptr);
+    request* const asked = x->type->kind == node_kind::request ? static_cast<request*>(x) : nullptr;
+    if (asked && k.intercept(asked)) return dispatch_result::kept;
+    const call_mark* const mark = asked ? asked->mark() : nullptr;
+    if constexpr (takes_request_keys<T, E>) {
+      if (asked_for && asked->key) {
+        k.begin(true, persister::trigger::event, mark, may_fail<T, E>());
+        auto t = itself().run_once(object, event, asked->key.get());
+        return here.begin_turn(t.release(), x, &finish<T, E, result<typename E::reply>>);
+      }
+    }
+    k.begin(is_task<returned>, persister::trigger::event, mark, may_fail<T, E>());
     if constexpr (is_task<returned>) {
       auto t = run(object, event);
       return here.begin_turn(t.release(), x, &finish<T, E, typename task_value<returned>::type>);
@@ -159,7 +182,7 @@ struct durable_turns {
       if constexpr (std::is_same_v<returned, result<done>>)
         if (!asked_for && !outcome) k.count_refused_send(*x, outcome.error());
       if (!asked_for) {
-        detail::discard_outcome<E>(here, outcome);
+        discard_outcome<E>(k, outcome);
         return end(k, x, here);
       }
       here.detach_in_hand();
@@ -189,10 +212,28 @@ struct durable_turns {
     return state_type_of<State>();
   }
 
+  template <class T>
+  static constexpr bool is_partition = is_queue_partition<T> || is_topic_partition<T>;
   /// Queues and topics leave idempotency keys to their consumers.
   template <class T, class E>
-  static constexpr bool runs_once = has_idempotency_key<E> && !allows_stale_read<E>() &&
-                                    !is_queue_partition<T> && !is_topic_partition<T>;
+  static constexpr bool runs_once =
+      has_idempotency_key<E> && !allows_stale_read<E>() && !is_partition<T>;
+  /// Whether a key beside the event counts. The runtime's own events have none.
+  template <class T, class E>
+  static constexpr bool takes_request_keys =
+      request_event<E> && !allows_stale_read<E>() && !is_partition<T> &&
+      !requires { handler_wrapper<E>::one; };
+  /// Whether the handler can return an error. A partition keeps its changes despite one.
+  template <class T, class E>
+  static consteval bool may_fail() {
+    if constexpr (!request_event<E> || is_partition<T>) {
+      return false;
+    } else if constexpr (requires { handler_wrapper<E>::one; }) {
+      return handler_wrapper<E>::template may_fail<T>;
+    } else {
+      return returns_errors<T, E>;
+    }
+  }
   template <class... Es>
   struct keyed_requests {
     template <class T>
@@ -223,7 +264,7 @@ struct durable_turns {
       static_assert(request_event<E>,
                     "coppice: an event with an idempotency key must be a request: give it a `using "
                     "reply = coppice::done;`");
-      return itself().run_once(object, event);
+      return itself().run_once(object, event, nullptr);
     } else if constexpr (requires { handler_wrapper<E>::one; }) {
       return handler_wrapper<E>::one.run(object, event);
     } else {
@@ -232,10 +273,11 @@ struct durable_turns {
   }
 
   template <class T, class E>
-  task<result<typename E::reply>> run_once(T& object, const E& event) const {
+  task<result<typename E::reply>> run_once(T& object, const E& event,
+                                           const request_key* beside) const {
     using reply = typename E::reply;
     persister& k = object.keeper_;
-    idempotent_turn once{k, event, &T::template events<keyed_requests>::template key_of<T>};
+    idempotent_turn once{k, event, beside, &T::template events<keyed_requests>::template key_of<T>};
     if (once.must_read()) {
       auto reading = once.read_rows();
       co_await reading;
@@ -243,6 +285,7 @@ struct durable_turns {
     if (!once.is_new()) co_return once.template stored_reply<reply>();
     if (const result<void> allowed = once.may_still_run(); !allowed)
       co_return result<reply>{allowed.error()};
+    once.before_handler();
     if constexpr (is_task<decltype(object.on(event))>) {
       auto own = object.on(event);
       auto returned = co_await own;
@@ -261,12 +304,40 @@ struct durable_turns {
 
   template <class T>
   static dispatch_result dispatch(void* object, node* x, cell& here) {
-    if (is_same_event(x->type->event, event_type_of<reopen>)) [[unlikely]]
-      return persister_of(*static_cast<T*>(object)).on_record_changed();
-    if (!has_record(*x, stored_request::as_request)) [[likely]]
-      return T::template events<handlers>::template dispatch<T>(object, x, here);
-    return T::template events<stored_events>::handle(*static_cast<T*>(object),
-                                                     static_cast<stored_request*>(x), here);
+    T& actor = *static_cast<T*>(object);
+    if (is_one_way_request(*x)) return T::template events<carried_events>::handle(actor, x, here);
+    if constexpr (!is_queue_partition<T>) {
+      if (is_same_event(x->type->event, event_type_of<reopen>)) [[unlikely]]
+        return persister_of(actor).on_record_changed();
+      if (has_record(*x, stored_request::as_request))
+        return T::template events<stored_events>::handle(actor, static_cast<stored_request*>(x),
+                                                         here);
+    }
+    return T::template events<handlers>::template dispatch<T>(object, x, here);
+  }
+
+  template <class... Es>
+  struct carried_events {
+    template <class T>
+    static dispatch_result handle([[maybe_unused]] T& object, [[maybe_unused]] node* x,
+                                  [[maybe_unused]] cell& here) {
+      auto outcome = dispatch_result::unknown;
+      (void)(handle_carried<T, Es>(object, x, here, outcome) || ...);
+      return outcome;
+    }
+  };
+
+  /// False: `x` does not carry an `E`.
+  template <class T, class E>
+  static bool handle_carried([[maybe_unused]] T& object, [[maybe_unused]] node* x,
+                             [[maybe_unused]] cell& here,
+                             [[maybe_unused]] dispatch_result& outcome) {
+    if constexpr (handler_is_valid<T, E>) {
+      if (!is_same_event(x->type->event, event_type_of<E>)) return false;
+      const E& event = static_cast<event_node<E>&>(carried_event(*x)).value;
+      outcome = handle<T, E>(object, x, event, false, here);
+    }
+    return handler_is_valid<T, E>;
   }
 
   template <class... Es>
@@ -291,7 +362,7 @@ struct durable_turns {
     if constexpr (storable_event<stored>) to.add_event(data_role::message, schema_of<stored>());
     if constexpr (request_event<E> && !wire_name<E>().empty())
       to.add_remote_reply(schema_of<typename E::reply>());
-    if constexpr (runs_once<T, E> && request_event<E>) {
+    if constexpr (takes_request_keys<T, typename stored_form<E>::type>) {
       if constexpr (encodable<E> && encodable<typename E::reply>) {
         const std::string_view request = name_of_event(event_type_of<E>);
         to.add_event(data_role::request, schema_of<E>(), request);
@@ -321,7 +392,7 @@ struct durable_turns {
   static void run_stored(T& object, const E& event, stored_request* x, cell& here) {
     using returned = decltype(run(object, event));
     persister& k = object.keeper_;
-    k.begin(is_task<returned>, persister::trigger::event, x->mark());
+    k.begin(is_task<returned>, persister::trigger::event, x->mark(), may_fail<T, E>());
     if constexpr (is_task<returned>) {
       auto t = itself().await_stored(object, event);
       here.begin_turn(t.release(), x, &finish_stored<T>);
@@ -367,22 +438,30 @@ struct durable_turns {
   /// is never replayed.
   static dispatch_result end(persister& k, node* x, cell& here);
   /// The same for a coroutine's turn. `x` may be null.
-  static void end_coroutine(persister& k, node* x, cell& here);
+  static void end_coroutine(persister& k, node* x);
+
+  /// The outcome of a request that was sent one-way, or by a timer.
+  template <class E, class R>
+  static void discard_outcome([[maybe_unused]] persister& k, [[maybe_unused]] const R& outcome) {
+    if constexpr (!std::is_same_v<R, typename E::reply>)
+      if (!outcome) k.undo_turn();
+    detail::discard_outcome<E>(k.here(), outcome);
+  }
 
   template <class T, class E, class R>
   static void finish(turn& t) {
     persister& k = static_cast<T*>(t.here->object())->keeper_;
     node* const x = std::exchange(t.envelope, nullptr);
     if constexpr (!std::is_void_v<R>) {
-      if (x && x->type->kind == node_kind::request)
+      if (x && has_caller(*x))
         return k.end(
             new deferred_reply<E>{static_cast<request_node<E>*>(x), task<R>::take(*t.root)});
       const R& outcome = task<R>::take(*t.root);
       if constexpr (is_topic_partition<T>)
         if (x && !outcome) k.count_refused_send(*x, outcome.error());
-      if (x) detail::discard_outcome<E>(*t.here, outcome);
+      if (x) discard_outcome<E>(k, outcome);
     }
-    end_coroutine(k, x, *t.here);
+    end_coroutine(k, x);
   }
 
   /// Coroutines that are templates are members of an object: clang 14 cannot compile others with

@@ -19,7 +19,7 @@
 #include <vector>
 
 /// Idempotency keys: the reply to a request is stored in a row beside the actor's record, and
-/// returned to repeats. See docs/internals/outbox.md.
+/// returned to repeats. See docs/internals/idempotency.md.
 namespace coppice::detail {
 
 template <class E>
@@ -51,19 +51,27 @@ inline std::string_view name_of_event(const event_type& event) {
 
 /// An event with an idempotency key, with its type erased.
 struct idempotent_event {
-  template <has_idempotency_key E>
-  explicit idempotent_event(const E& event)
-      : idempotent_event(event_type_of<E>, schema_of<E>(),
-                         idempotency_key_text(event.*E::idempotency_key), erased_value{event}) {}
+  /// An event that cannot be encoded is compared by its type only.
+  template <class E>
+  static idempotent_event of(const E& event, const request_key* beside = nullptr) {
+    std::string key;
+    if constexpr (has_idempotency_key<E>) key = idempotency_key_text(event.*E::idempotency_key);
+    if constexpr (encodable<E>)
+      return {event_type_of<E>, schema_of<E>(), std::move(key), beside, erased_value{event}};
+    else return {event_type_of<E>, schema_of<done>(), {}, beside, erased_value{done{}}};
+  }
+  /// `other` counts only if `key` is empty, and may be null.
   idempotent_event(const event_type& of_type, const schema& of_schema, std::string key,
-                   erased_value event);
+                   const request_key* other, erased_value event);
   idempotent_event(const idempotent_event&) = delete;
   idempotent_event& operator=(const idempotent_event&) = delete;
   ~idempotent_event();
 
   const event_type& type;
   const schema& own;
-  std::string idempotency_key;  ///< empty: it has none, and the members below are not filled
+  const request_key* const beside;  ///< null: the key is that of the event's field
+  /// Empty without `beside`: it has none, and the members below are not filled.
+  std::string idempotency_key;
   std::vector<std::byte> fields;
   const char* failure = nullptr;  ///< why it cannot be encoded, or null
 };
@@ -92,6 +100,7 @@ struct idempotency_record {
   std::int64_t reply_expiry = 0;  ///< 0: the reply expires with the row
 
   std::int64_t requested_at = 0;  ///< of a deferred event; see `deferral_tag`
+  std::string request{};  ///< encoded; only under a derived key, and only a short one
 };
 
 /// One turn of a request with an idempotency key.
@@ -100,10 +109,13 @@ class idempotent_turn {
   /// Returns the idempotency key of a waiting message; empty if it has none.
   using key_reader = std::string (*)(const node& x);
 
-  template <has_idempotency_key E>
-  idempotent_turn(persister& of, const E& event, key_reader key_of)
-      : idempotent_turn(of, idempotent_event{event}, schema_of<typename E::reply>(), key_of) {
-    static_assert(encodable<E> && encodable<typename E::reply>,
+  /// `beside`: the key that has travelled with the request, or null.
+  template <class E>
+  idempotent_turn(persister& of, const E& event, const request_key* beside, key_reader key_of)
+      : idempotent_turn(of, idempotent_event::of(event, beside),
+                        schema_of<storable<typename E::reply>>(), key_of) {
+    is_catalogued_ = encodable<E> && encodable<typename E::reply>;
+    static_assert(!has_idempotency_key<E> || (encodable<E> && encodable<typename E::reply>),
                   "coppice: a request with an idempotency key is stored with its reply, but a "
                   "field cannot be: see docs/internals/codec.md for what can");
   }
@@ -120,30 +132,40 @@ class idempotent_turn {
   template <class R>
   result<R> stored_reply() const {
     if (const result<void> stored = stored_outcome(); !stored) return stored.error();
-    R reply{};
-    reader from{stored_bytes(), max_reply_memory};
-    if (decode(from, reply)) return reply;
-    return unreadable_reply(from.failure());
+    if constexpr (encodable<R>) {
+      R reply{};
+      reader from{stored_bytes(), max_reply_memory};
+      if (decode(from, reply)) return reply;
+      return unreadable_reply(from.failure());
+    } else {
+      return unreadable_reply(unstorable_reply);
+    }
   }
 
   /// Fails if a new request must not run after all: it has expired during the reads, or is
   /// quarantined.
   result<void> may_still_run() const;
 
+  /// Lets the handler's requests derive their keys from this one.
+  void before_handler();
   /// Adds the handler's outcome to the turn.
   template <class R>
   void remember(const result<R>& outcome) {
     if (!outcome) return remember_error(outcome.error());
-    remember_reply(erased_value{*outcome});
+    if constexpr (encodable<R>) remember_reply(erased_value{*outcome});
+    else remember_unstorable(unstorable_reply);
   }
 
  private:
   /// A handler has built the reply before, so this only bounds the effect of a damaged row.
   static constexpr std::size_t max_reply_memory = std::size_t{1} << 30;
+  static constexpr const char* unstorable_reply = "its type has a field that cannot be stored";
+  template <class R>
+  using storable = std::conditional_t<encodable<R>, R, done>;
 
   idempotent_turn(persister& of, const idempotent_event& event, const schema& reply,
                   key_reader key_of);
-  std::string prefix_of(const std::string& key) const;
+  std::string prefix_of(const std::string& key, bool is_derived) const;
   store::look rows_with(const std::string& prefix) const;
   void look_ahead(key_lookahead& ahead, key_reader key_of);
   void look_up(std::string prefix);
@@ -155,6 +177,9 @@ class idempotent_turn {
   bool is_same_use(std::int64_t time) const;
   bool is_own_request() const;
   void check_content();
+  error changed_repeat() const;
+  bool needs_row() const noexcept;
+  void remember_unstorable(const char* why);
   void refuse(const error& why);
   result<void> stored_outcome() const;
   std::span<const std::byte> stored_bytes() const noexcept;
@@ -173,6 +198,10 @@ class idempotent_turn {
   const schema &event_schema_, &reply_schema_;
   const std::string_view request_;  ///< see `name_of_event`
   std::string key_;
+  const bool is_derived_;
+  bool is_catalogued_ = true;  ///< the group lists the event and its reply as stored types
+  const std::int64_t ttl_;  ///< see `request_key`
+  std::string short_request_;  ///< see `idempotency_record::request`
   std::string request_prefix_;  ///< of the rows for the caller's request
   std::vector<std::uint64_t> fingerprint_, canonical_;
   deferral_tag tag_;  ///< empty: this actor has not deferred the event
@@ -190,7 +219,7 @@ template <class E>
 auto tag_if_deferred([[maybe_unused]] persister& from, [[maybe_unused]] const E& event,
                      [[maybe_unused]] std::optional<std::int64_t> delay = {}) {
   if constexpr (requires { requires has_idempotency_key<E> && encodable<E>; })
-    return tag_deferred_event(from, idempotent_event{event}, delay);
+    return tag_deferred_event(from, idempotent_event::of(event), delay);
   else return nullptr;
 }
 

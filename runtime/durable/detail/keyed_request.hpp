@@ -6,7 +6,7 @@
 namespace coppice::detail {
 
 /// The event with an idempotency key whose handler, or one of its continuations, is running. The
-/// events that it sends with the same key are deferred; see docs/internals/outbox.md.
+/// events that it sends with the same key are deferred; see docs/internals/idempotency.md.
 struct keyed_request {
   std::uint64_t key = 0;  ///< a hash; 0: there is no such event
   std::int64_t requested_at = 0;  ///< see `deferral_tag`

@@ -97,18 +97,26 @@ class output_list {
   deferred_output* last_ = nullptr;
 };
 
-/// A one-way event that has changed the state, or an event whose turn was aborted.
+/// A one-way message that waits for its commit, or an event whose turn was aborted.
 class deferred_event final : public deferred_output {
  public:
-  deferred_event(core& home, node* event) noexcept : home_(home), event_(event) {}
+  /// The `deferral_tag::sender` of an event that is handled again with its `local_id`.
+  static constexpr std::uint64_t replayed = 2;
+
+  /// `local_id`: from which the turn has derived keys; 0: it has not used one.
+  deferred_event(core& home, node* event, std::uint64_t local_id = 0) noexcept
+      : home_(home), event_(event), local_id_(local_id) {}
   ~deferred_event() override;
   void release() noexcept override { destroy(std::exchange(event_, nullptr)); }
-  node* take_back() noexcept override { return std::exchange(event_, nullptr); }
+  node* take_back() noexcept override;
   const node* event() const noexcept override { return event_; }
+  const request* asked() const noexcept override;
+  bool succeeded() const noexcept override { return true; }
 
  private:
   core& home_;
   node* event_;
+  std::uint64_t local_id_;
 };
 
 /// An event or a request for another actor.

@@ -35,6 +35,7 @@ class pending_rows {
   void add_to_commit_once(store::piece row);
   /// Moves the turn's rows to the next commit. Returns the size of their keys and values.
   std::size_t stage_turn();
+  void discard_turn() noexcept { turn_.clear(); }
   bool has_staged_rows() const noexcept { return !next_.rows.empty(); }
 
   /// Returns the commit's rows in the order of their writes. No other commit may be in flight.

@@ -4,6 +4,7 @@
 #include <coppice/runtime/durable/detail/catalog_entry.hpp>
 #include <coppice/runtime/durable/detail/commit_state.hpp>
 #include <coppice/runtime/durable/detail/dedup_table.hpp>
+#include <coppice/runtime/durable/detail/derived_keys.hpp>
 #include <coppice/runtime/durable/detail/keyed_request.hpp>
 #include <coppice/runtime/durable/detail/output_gate.hpp>
 #include <coppice/runtime/durable/detail/pending_rows.hpp>
@@ -15,6 +16,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -133,11 +135,14 @@ class persister {
   /// What a turn handles.
   enum class trigger : std::uint8_t { event, start, other };
   /// A commit may start in the middle of a coroutine's turn. `mark`: of the turn's request.
-  void begin(bool is_coroutine, trigger by = trigger::other,
-             const call_mark* mark = nullptr) noexcept {
+  /// `may_fail`: the handler can return an error, so the turn keeps what `undo_turn` needs.
+  void begin(bool is_coroutine, trigger by = trigger::other, const call_mark* mark = nullptr,
+             bool may_fail = false) noexcept {
+    ++turn_number_;
     mark_ = mark;
     turn_began_at_ = here_.now();
     turn_ = {is_coroutine ? turn_state::phase::suspendable : turn_state::phase::synchronous, by};
+    turn_.may_fail = may_fail;
   }
   trigger turn_trigger() const noexcept { return turn_.by; }
   bool in_turn() const noexcept { return turn_.now != turn_state::phase::closed; }
@@ -153,6 +158,7 @@ class persister {
   bool has_written() const noexcept {
     return turn_.lent || turn_.changed || turn_.adds_rows || turn_.saved;
   }
+  bool has_sent() const noexcept { return !turn_output_.empty(); }
   /// Before the turn adds rows that have to be committed even if the state stays the same.
   void will_add_rows();
   /// Before the turn changes the state.
@@ -173,8 +179,11 @@ class persister {
   void add_row(store::piece x);
   /// Ends the turn; `x` is its reply or its event, and may be null.
   void end(deferred_output* x);
-  /// As `cell::ask`; the request leaves when all earlier turns are committed.
-  void ask(cell* to, request* x, waiting& w, std::int64_t ms);
+  /// The same for a message that gets no reply. It waits for the commit, to be handled again.
+  void end_one_way(node* x) { end(new deferred_event{here_.home(), x, origin_.local_id}); }
+  /// The handler has returned an error: drops what the turn has done since it began or was last
+  /// saved, apart from its requests. Does nothing unless the turn began with `may_fail`.
+  void undo_turn();
 
   /// When the turn ends it is rolled back, and its request fails with `why`. The first call counts.
   /// Throws `bad_result` in a turn that handles no event.
@@ -184,6 +193,24 @@ class persister {
   task<> end_if_refused();
   /// Logs, once for each group, that `send` to a durable receiver can lose the message.
   void hint_at_deliver(const cell& to);
+
+  // ---- requests: persister_requests.cpp ---------------------------------------------------------
+  /// What follows a request's reply.
+  struct continuation {
+    std::uint64_t turn = 0;  ///< the `turn_number` of the request
+    keyed_request keyed{};
+    request_key key{};  ///< of the request
+    std::move_only_function<void()> body{};
+  };
+  /// The turn has an idempotency key, which replaces its message's id in `next_key`.
+  void derive_keys_from(std::string identity, std::int64_t ttl) noexcept;
+  /// The key for the turn's next request. `key`: that of the event's actor. Empty text: none.
+  request_key next_key(const cell* to, const event_type& event, std::string_view key);
+  /// As `cell::ask`; the request leaves when all earlier turns are committed.
+  void ask(cell* to, request* x, waiting& w, std::int64_t ms);
+  std::uint64_t turn_number() const noexcept { return turn_number_; }
+  /// Runs `next` as a turn of its own, or within the one that is suspended.
+  void continue_with(continuation next);
 
   // ---- the outbox: persister_outbox.cpp ---------------------------------------------------------
   /// The actor's group.
@@ -250,6 +277,17 @@ class persister {
     bool adds_rows = false;  ///< since the turn began or was last saved
     bool saved = false;  ///< the handler has called `commit`
     bool may_save = true;
+    bool may_fail = false;  ///< `undo_turn` can still be called
+    bool has_snapshot = false;  ///< `state_before_turn_` is that of its start or last save
+    bool is_undone = false;
+  };
+  /// Where the keys of a turn's requests come from.
+  struct turn_origin {
+    std::string identity{};  ///< see `derived_keys`; empty: it is not known yet
+    std::int64_t ttl = 0;
+    bool is_key = false;  ///< `identity` is an idempotency key
+    std::uint64_t local_id = 0;  ///< of a message that has no other id
+    std::unique_ptr<derived_keys> keys{};  ///< null before the first request
   };
   /// The turns whose changes one commit writes.
   struct turn_batch {
@@ -300,6 +338,7 @@ class persister {
   void answer_from_record(request* x, std::vector<std::byte> outcome);
   void remember_outcome(const deferred_output* reply);
   void detect_changes();
+  void take_snapshot();
   /// Hands the turn's changes, output and rows to the next commit. `x`: as for `end`.
   void stage_turn(deferred_output* x);
   tick commit_deadline(const deferred_output* x) const noexcept;
@@ -310,6 +349,14 @@ class persister {
   /// The commit of `sent_turns_` can never be written.
   void refuse_commit(const error& why);
 
+  // persister_requests.cpp
+  std::string identity_of_message();
+  derived_keys* keys_of_turn();
+  void save_request_counts();
+  /// `x`: as for `end`.
+  void forget_request_counts(const deferred_output* x);
+  void post_continuations();
+
   // persister_outbox.cpp
   void stage_outbox();
   void add_outbox_to_commit();
@@ -318,6 +365,7 @@ class persister {
   // persister_rows.cpp
   void load_rows();
   void erase_rows();
+  void undo_rows();
   void stage_rows();
 
   // persister.cpp
@@ -363,6 +411,9 @@ class persister {
   turn_state turn_;
   const call_mark* mark_ = nullptr;
   keyed_request keyed_;
+  turn_origin origin_;
+  std::uint64_t turn_number_ = 0;
+  std::vector<continuation> postponed_;  ///< until it ends
   bool replays_read_ = false;  ///< its request was executed before, and changed nothing
   output_list turn_output_;
   std::vector<std::byte> watched_;  ///< the state at `watch_state`; empty: it is not watched

@@ -28,6 +28,7 @@ struct state_codec {
   bool (*try_decode)(reader& from);
   const schema& own;
   bool allows_stale_reads;  ///< a request may ask for the committed state
+  void (*reset)(void* state) = nullptr;  ///< to its default value
 };
 
 /// Fields that a newer build has appended. Null: this build knows all fields.
@@ -50,6 +51,8 @@ result<stored_record> parse_record(std::string_view value, dedup_table& table);
 result<preserved_fields> decode_state(const stored_record& record, const state_codec& into);
 /// Fills the state from a record that `decode_state` has accepted, or that this build has written.
 result<void> decode_state_again(std::string_view value, const state_codec& into);
+/// Replaces the state with what `encode_state` has written, or with its default if that is empty.
+bool restore_state(std::span<const std::byte> encoded, const state_codec& into);
 /// Appends the fields that this build knows. Returns why it cannot, or null.
 const char* encode_state(const state_codec& from, std::vector<std::byte>& into);
 

@@ -8,8 +8,7 @@
 
 namespace coppice::detail {
 
-/// What an active actor knows about its journals, tables and indexes. A turn that fails ends the
-/// incarnation, so nothing here is ever rolled back.
+/// What an active actor knows about its journals, tables and indexes.
 struct actor_rows {
   const group_rows& declared;
   row_cache cache;

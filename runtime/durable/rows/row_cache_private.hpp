@@ -7,6 +7,7 @@
 #include <atomic>
 #include <list>
 #include <unordered_map>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -40,6 +41,11 @@ class row_cache {
     const std::size_t limit =
         pressure == memory_pressure::none ? max_bytes : max_bytes_under_pressure;
     while (!rows_.empty() && (bytes_ > limit || node_bytes_ > max_node_bytes)) drop(rows_.begin());
+  }
+  void clear() noexcept {
+    node_bytes_ -= std::exchange(bytes_, 0);
+    by_key_.clear();
+    rows_.clear();
   }
 
  private:

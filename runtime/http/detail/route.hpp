@@ -49,6 +49,7 @@ struct route_call {
   request_traits traits;
   std::function<void(const http::response&, const cause_ptr&)> to_socket;
   std::span<const std::string_view> caller_fields;
+  std::unique_ptr<const request_key> key;  ///< see `key_beside_event`
 
   /// `why`: the cause of an error, which the client is not told.
   void respond(http::response with, const cause_ptr& why = nullptr);
@@ -237,7 +238,8 @@ void clear_missing_key(const route& of, const json_value& input, E& event) {
 template <class E>
 void ask_for_route(const route& self, cell& asker, E event, route_call& call) {
   const auto timeout = call.ask_timeout(self.deadline, asker.now());
-  detail_asked::make<E>(asker, detail_ref::get(self.target), std::move(event), timeout.count())
+  asker_with_key<cell> keyed{asker, std::move(call.key)};
+  detail_asked::make<E>(keyed, detail_ref::get(self.target), std::move(event), timeout.count())
       .then([call = std::move(call)](result<typename E::reply> reply) mutable {
         if (!reply) return call.fail(reply.error());
         if constexpr (std::is_same_v<typename E::reply, http::response>) {

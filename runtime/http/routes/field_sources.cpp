@@ -114,4 +114,12 @@ void add_query_and_headers(const detail::route& route, const request& asked,
   fields[route.idempotency_key] = key;
 }
 
+std::unique_ptr<const detail::request_key> key_beside_event(const detail::route& route,
+                                                            const request& asked) {
+  const auto header = asked.headers.find("idempotency-key");
+  if (header == asked.headers.end() || !route.idempotency_key.empty() || route.method == "GET")
+    return nullptr;
+  return std::make_unique<const detail::request_key>(key_in_header(header->second));
+}
+
 }  // namespace coppice::http

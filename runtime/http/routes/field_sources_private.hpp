@@ -6,7 +6,7 @@
 #include <coppice/runtime/http/routes/json_document_private.hpp>
 
 /// The values that a request's query and headers give to a route's fields. Pure. `body` must be an
-/// object, and both functions throw `json_mistake`.
+/// object, and the functions with one throw `json_mistake`.
 namespace coppice::http {
 
 /// Rejects a field of the body for which the query or a header has another value.
@@ -16,5 +16,10 @@ void reject_contradictions(const detail::route& route, const request& asked,
 /// Adds those values to the body, whose own values they replace.
 void add_query_and_headers(const detail::route& route, const request& asked,
                            detail::json_document& body);
+
+/// The header `Idempotency-Key` of a request that may change something, if the route has no field
+/// for it. Otherwise null.
+std::unique_ptr<const detail::request_key> key_beside_event(const detail::route& route,
+                                                            const request& asked);
 
 }  // namespace coppice::http

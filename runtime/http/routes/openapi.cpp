@@ -140,7 +140,9 @@ class openapi_writer {
       to["x-frame"] = schemas_.of_members(body, json_use::request);
       to["x-reply"] = schemas_.of(route.output, json_use::reply);
     } else {
-      if (!route.idempotency_key.empty() && !route.has_signed_body())
+      const detail::cell* const target = detail_ref::get(route.target);
+      const bool is_durable_write = target && target->type().durable && route.method != "GET";
+      if ((!route.idempotency_key.empty() || is_durable_write) && !route.has_signed_body())
         add("Idempotency-Key", "header", text, false);
       if (!body.empty())
         to["requestBody"] = object{

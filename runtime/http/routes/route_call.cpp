@@ -39,7 +39,10 @@ void forward_input(const detail::route& to, detail::cell& asker, const route_inp
   }
   try {
     if (from.asked && from.rejects_contradictions) reject_contradictions(to, *from.asked, input);
-    if (from.asked && !to.has_signed_body()) add_query_and_headers(to, *from.asked, input);
+    if (from.asked && !to.has_signed_body()) {
+      add_query_and_headers(to, *from.asked, input);
+      call.key = key_beside_event(to, *from.asked);
+    }
     boost::json::object& fields = input.tree().get_object();
     for (const auto& [name, value] : from.bound)
       if (std::ranges::count(to.fields, name) > 0) fields[name] = value;

@@ -89,11 +89,6 @@ result<void> check_caller(persister& caller, std::uint64_t generation) {
       error{errc::invalid, cause_of_kind(cause_kind::erased_caller, text, caller.here().path())});
 }
 
-result<done> end_result_turn(persister& caller, result<done> outcome) {
-  if (!outcome && caller.has_effects()) caller.refuse_turn(outcome.error());
-  return outcome;
-}
-
 /// It depends neither on a clock nor on the store, which may have been restored from a backup.
 std::string new_idempotency_key(persister& caller) {
   std::string key;

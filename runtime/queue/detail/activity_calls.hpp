@@ -94,9 +94,6 @@ cell_ptr find_activity_partitions(const actor_base& here, std::string_view id,
 void start_encoded(persister& caller, cell* to, const encoded_event& request);
 /// Fails if the actor has been erased since it started the activity with this generation.
 result<void> check_caller(persister& caller, std::uint64_t generation);
-/// Rolls the turn of a result back if its handler has returned an error, because the inbox will
-/// deliver the result again. Returns `outcome`.
-result<done> end_result_turn(persister& caller, result<done> outcome);
 
 std::string new_idempotency_key(persister& caller);
 

@@ -54,8 +54,8 @@ result<void> check_reminder(const outbox_buffer& outbox, const reminder_time& wh
 /// reminder that is due would cancel the delivery that has activated or restarted the actor, and
 /// would reset its attempts.
 bool is_unchanged(const reminder_time& when, std::int64_t due, std::int64_t now) {
-  if (when.is_periodic || when.due == due) return true;
-  return due <= now && (when.is_relative || when.due <= now + 1);  // times are rounded up
+  if (when.is_periodic || when.is_relative || when.due == due) return true;
+  return due <= now && when.due <= now + 1;  // times are rounded up
 }
 
 /// Returns when it is first due.

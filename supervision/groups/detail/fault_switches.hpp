@@ -17,6 +17,9 @@ struct fault_switches {
   // Durable actors whose keys several nodes may serve:
   bool one_place_at_a_time = true;  ///< a key's requests are all at one node, and so keep order
   bool deduplicate_requests = true;  ///< a repeated request gets its stored reply
+  bool number_one_way_messages = true;  ///< they travel as requests, and so are ordered with those
+  bool derive_request_keys = true;  ///< the requests of a turn get idempotency keys
+  bool undo_failed_turns = true;  ///< a turn that returns an error is rolled back
   bool confirm_reads = true;  ///< a read-only turn's output waits for a version check
   bool release_orphaned_requests = true;  ///< an actor that ends returns its uncommitted requests
   bool identify_commits = true;  ///< a record names its last commits, even on a node without peers

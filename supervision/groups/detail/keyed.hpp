@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/one_way_request.hpp>
 #include <coppice/supervision/detail/event_key.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
@@ -175,7 +176,6 @@ class keyed_group : public supervisor {
     std::uint32_t backlog = 0;
     bool leaving = false;  ///< it is being passivated, or moves
     bool is_paused = false;  ///< see `hand_over`
-    bool has_had_events = false;  ///< one-way messages
     std::list<entry*>::iterator place;  ///< in `by_age_`
     /// For each node, the id of the last request that it forwarded.
     std::vector<std::pair<std::string, std::uint64_t>> arrived;
@@ -205,7 +205,7 @@ class keyed_group : public supervisor {
   void on_alarm();
   void set_alarm();
   /// `only_events`: the router itself keeps track of the requests.
-  bool is_busy(const std::string& key, bool only_events) const;
+  bool is_busy(const std::string& key) const;
   void start_always_on();
   bool start_if_served(std::string key);
   void send_reopen(std::string key);
@@ -349,12 +349,15 @@ struct keyed_events {
         x->type = &event_node<E>::type_record;
       }
       if constexpr (request_event<E>)
-        if (has_record(*x, request_node<E>::as_request)) {
+        if (has_record(*x, request_node<E>::as_request))
           event = &static_cast<request_node<E>*>(x)->value;
-          mark = static_cast<request*>(x)->mark();
-          how = forwarding_of(*x);
-          if (how != forwarding::none) key = mark->key;
-        }
+      if (is_one_way_request(*x) && is_same_event(x->type->event, event_type_of<E>))
+        event = &static_cast<event_node<E>&>(carried_event(*x)).value;
+      if (event && x->type->kind == node_kind::request) {
+        mark = static_cast<request*>(x)->mark();
+        how = forwarding_of(*x);
+        if (how != forwarding::none) key = mark->key;
+      }
       if (event) outcome = group.take(key.empty() ? key_for(group, *event, mark) : key, x, how);
       return event;
     } else {
