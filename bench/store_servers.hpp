@@ -52,7 +52,8 @@ class quorum_postgresql {
 
   /// The keys of `[store]`.
   std::string store(bool require_standby = true) const {
-    return "url = \"" + url_of(hosts_) + (require_standby ? "\"\nrequire_standby = true" : "\"");
+    return "url = \"" + url_of(hosts_) +
+           "\"\nrequire_standby = " + (require_standby ? "true" : "false");
   }
 
  private:

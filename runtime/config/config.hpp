@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -201,7 +202,8 @@ struct store_config {
   /// Has no effect.
   bool early_releases_retired = false;
   /// For PostgreSQL: nothing is acknowledged or read unless a synchronous standby has it.
-  bool require_standby = false;
+  /// Empty: true for each URL that lists several hosts.
+  std::optional<bool> require_standby{};
   /// The URLs of several stores that share the records, in place of `url`. The first is the home.
   /// Reading a cluster file then sets `url` to the home's.
   std::vector<std::string> shards{};

@@ -128,7 +128,8 @@ struct is_duration_field<std::chrono::duration<Rep, Period>> : std::true_type {}
 
 template <class T>
 constexpr key_type type_of() {
-  if constexpr (std::is_same_v<T, bool>) return key_type::boolean;
+  if constexpr (std::is_same_v<T, bool> || std::is_same_v<T, std::optional<bool>>)
+    return key_type::boolean;
   else if constexpr (std::is_enum_v<T>) return key_type::choice;
   else if constexpr (std::is_integral_v<T> || is_duration_field<T>::value) return key_type::whole;
   else if constexpr (std::is_floating_point_v<T>) return key_type::real;
@@ -160,15 +161,19 @@ struct bound {
     else if constexpr (is_duration_field<type>::value) to = type{std::get<std::int64_t>(from)};
     else if constexpr (type_of<type>() == key_type::whole || std::is_enum_v<type>)
       to = static_cast<type>(std::get<std::int64_t>(from));
+    else if constexpr (std::is_same_v<type, std::optional<bool>>)
+      to = is_none(from) ? type{} : type{std::get<bool>(from)};
     else to = std::get<type>(from);
   }
-  /// Of a choice the place of its word.
+  /// Of a choice the place of its word, and of an empty optional an empty text.
   static value get(const cluster_config& config, std::size_t at) {
     const type& of = member(config, at);
     if constexpr (std::is_same_v<type, secret>) return reference_to(of);
     else if constexpr (is_duration_field<type>::value) return std::int64_t{of.count()};
     else if constexpr (type_of<type>() == key_type::whole || std::is_enum_v<type>)
       return static_cast<std::int64_t>(of);
+    else if constexpr (std::is_same_v<type, std::optional<bool>>)
+      return of ? value{*of} : value{std::string{}};
     else return of;
   }
 };

@@ -261,7 +261,7 @@ void check_store(reading& of) {
     wrong("store.certificate",
           " is given without store.ca; expected that too: without it nothing is encrypted");
   if (of.bad("store.url") || of.bad("store.shards")) return;
-  if (store.require_standby) check_standby_engines(of);
+  if (store.require_standby == true) check_standby_engines(of);
   if (!store.url.empty() || !store.shards.empty() || store.replicas > 1) return;
   for (const char* key : {"store.password", "store.ca", "store.certificate", "store.key"})
     if (of.where(key) && !of.bad(key))

@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <stop_token>
 #include <string>
@@ -30,7 +31,7 @@ struct server_options {
   std::size_t nodes = 1;  ///< the number of nodes in the cluster
   bool maintenance = true;  ///< see `store_config::maintenance`
   bool has_replicas = false;  ///< Coppice runs these servers
-  bool require_standby = false;  ///< see `store_config::require_standby`
+  std::optional<bool> require_standby{};  ///< see `store_config::require_standby`
   /// `shards` in [store], if it lists several; `url` is then the home's. Engines ignore it.
   std::vector<std::string> shards{};
   /// Receives problems that fail no request, such as a refused compaction. May be empty.

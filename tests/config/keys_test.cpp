@@ -102,7 +102,7 @@ TEST_CASE("no two rows are bound to one member, and no two keys of a section hav
     const std::int64_t bound =
         k.field.get(before, 0) == value{k.range.least} ? k.range.most : k.range.least;
     const value other = k.field.type == key_type::boolean
-                            ? value{!std::get<bool>(k.field.get(before, 0))}
+                            ? value{k.field.get(before, 0) != value{true}}
                         : k.field.type == key_type::whole    ? value{bound}
                         : k.field.type == key_type::real     ? value{2.5}
                         : k.field.type == key_type::choice   ? value{std::int64_t{1}}

@@ -136,6 +136,10 @@ TEST_CASE("require_standby needs PostgreSQL for every shard") {
   CHECK(is_told(on + "shards = ['postgresql://a/shop', 'etcd://b:1']", "but shard 1 is not"));
 }
 
+TEST_CASE("the printed reference file leaves require_standby to the URL") {
+  CHECK_FALSE(tools::parse(coppice::reference_toml()).value().store.require_standby.has_value());
+}
+
 TEST_CASE("the printed reference file is read with its example of shards") {
   std::string text = coppice::reference_toml();
   text.erase(text.find("# shards = "), 2);

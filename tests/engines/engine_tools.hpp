@@ -27,10 +27,12 @@ inline coppice::result<std::unique_ptr<database>> open_servers(server_options& t
 inline server_options options_of(const servers::etcd& all) {
   return {.url = all.url(), .cluster = "shop"};
 }
+/// They require no standby, even if the URL lists one.
 inline server_options options_of(const servers::postgresql& one) {
   return {.url = one.url(),
           .password = {coppice::secret::source::file, one.file("password")},
-          .cluster = "shop"};
+          .cluster = "shop",
+          .require_standby = false};
 }
 
 /// Makes the test case run twice: with direct connections, and through PgBouncer.

@@ -214,7 +214,6 @@ TEST_CASE("nodes outlast a missing standby, and their singleton starts again") {
     config.nodes.push_back({.name = name, .address = "unix:" + both.file(name)});
   config.store.url = both.url();
   config.store.password = options_of(both).password;
-  config.store.require_standby = true;
   coppice::node_options options;
   options.name = "shop";
   options.config = std::make_shared<const coppice::cluster_config>(config);

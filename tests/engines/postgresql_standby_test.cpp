@@ -3,6 +3,7 @@
 #include "folders.hpp"
 #include "postgresql_tools.hpp"
 
+#include <fstream>
 #include <functional>
 #include <future>
 #include <list>
@@ -72,6 +73,49 @@ class each_request {
   server_options options_;
   std::list<request> all_;
 };
+
+/// The output of `restart --check` for a cluster that is down, with these lines in [store].
+std::string restart_check(const servers::postgresql& server, const std::string& store) {
+  std::ofstream{server.file("cluster.toml")}
+      << "[cluster]\nname = 'shop'\n[tls]\ninsecure = true\n[[node]]\nname = 'alpha'\n"
+      << "address = '127.0.0.1:" << test_ports::free_port() << "'\n"
+      << "http = '127.0.0.1:" << test_ports::free_port() << "'\nprogram = '/bin/true'\n"
+      << "[store]\npassword = 'file:" << server.file("password") << "'\n"
+      << store << '\n';
+  return servers::said_by("cd " + server.file("") + "; COPPICE_RUNTIME_DIR=run " +
+                          build_path("runtime/coppice") +
+                          " restart --check --program /bin/true 2>&1 || true");
+}
+
+TEST_CASE("a URL with several hosts requires a standby by default, and restart --check says so") {
+  const replicated_pair both;
+  server_options several = options_of(both);
+  several.require_standby.reset();
+  server_options single = several, waived = options_of(both);
+  single.url = servers::postgresql::url_at(both.port());
+  const std::string url = "url = '" + several.url + "'\n";
+  const auto node = opened(several);
+  must(put(*node, {"a", 0, "1"}));
+  CHECK_FALSE(restart_check(both, url).contains("standby"));
+
+  both.set_standby_names("");  // PostgreSQL's default
+  servers::wait_until("an asynchronous standby", [&] {
+    return both.sql("SELECT sync_state FROM pg_stat_replication") == "async";
+  });
+
+  check_fails(put(*node, {"b", 0, "2"}), "has no synchronous standby");
+  check_fails(open_servers(several), "by default for a URL with several hosts");
+  must(put(*opened(single), {"c", 0, "3"}));
+  must(put(*opened(waived), {"d", 0, "4"}));
+  for (const std::string& store : {url, "shards = ['" + single.url + "', '" + several.url + "']"}) {
+    const std::string said = restart_check(both, store);
+    CAPTURE(said);
+    CHECK(said.contains("synchronous_standby_names does not list it"));
+    CHECK(said.contains("set `require_standby = false`"));
+  }
+  CHECK_FALSE(restart_check(both, url + "require_standby = false").contains("standby"));
+  CHECK_FALSE(restart_check(both, "url = '" + single.url + '\'').contains("standby"));
+}
 
 TEST_CASE("require_standby answers nothing that an emptied setting has released from its wait") {
   const replicated_pair both;

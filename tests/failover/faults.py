@@ -142,7 +142,7 @@ def check(options: argparse.Namespace) -> None:
         formation.set_up()
         store = formation.store_table()
         if options.unsafe:
-            store = store.replace("require_standby = true\n", "")
+            store = store.replace("[store]\n", "[store]\nrequire_standby = false\n")
         workload = Workload(program, folder, store, options.seed)
         with workload.running():
             require(workload.serves_within(DEADLINE) and within(DEADLINE, workload.singleton_token),
@@ -169,7 +169,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=FAULTS, default=list(FAULTS), metavar="KIND",
                         help=", ".join(FAULTS))
     parser.add_argument("--unsafe", action="store_true",
-                        help="omit require_standby, to see this check fail")
+                        help="turn require_standby off, to see this check fail")
     parser.add_argument("--keep-logs", action="store_true", help="even if the run passes")
     options = parser.parse_args()
     print(f"seed {options.seed}, {options.faults} faults")

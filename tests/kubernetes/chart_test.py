@@ -75,6 +75,9 @@ class Chart(unittest.TestCase):
             "shards": shards, "require_standby": True,
             "password": "file:/etc/coppice/store/password"})
         self.assertEqual(checked_cluster_file(render())["store"], {"url": URL})
+        waived = render(store={"url": URL, "requireStandby": False})
+        self.assertEqual(checked_cluster_file(waived)["store"],
+                         {"url": URL, "require_standby": False})
 
     def test_scaling_leaves_the_pods_unchanged(self) -> None:
         self.assertEqual(pod_template(render(replicas=2)), pod_template(render(replicas=32)))

@@ -157,7 +157,7 @@ const use uses[] = {
     {"store.password",
      [](const parts& p) -> detail::value { return detail::reference_to(p.store.password); }},
     {"store.require_standby",
-     [](const parts& p) -> detail::value { return p.store.require_standby; }},
+     [](const parts& p) -> detail::value { return p.store.require_standby == true; }},
     {"store.ca", [](const parts& p) -> detail::value { return p.store.ca; }},
     {"store.certificate", [](const parts& p) -> detail::value { return p.store.certificate; }},
     {"store.key", [](const parts& p) -> detail::value { return p.store.key; }},
@@ -209,7 +209,7 @@ const std::set<std::string> read_in_place{"cluster.profile",
 detail::value changed(const detail::key& k, const detail::value& before) {
   using detail::key_type;
   switch (k.field.type) {
-    case key_type::boolean: return !std::get<bool>(before);
+    case key_type::boolean: return before != detail::value{true};
     case key_type::whole: return std::get<std::int64_t>(before) + 1;
     case key_type::real: return std::get<double>(before) + 0.5;
     case key_type::choice: return std::int64_t{1};

@@ -1,9 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/deploy/build_check_private.hpp>
 
+#include <coppice/runtime/base/url_private.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
+#include <coppice/runtime/command/store/store_access_private.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 #include <coppice/runtime/node/storage/node_store_private.hpp>
+#include <coppice/runtime/store/shards/shard_servers_private.hpp>
 
 #include <algorithm>
 #include <filesystem>
@@ -29,6 +32,8 @@ build_check::build_check(const cluster_config& config, const up_client& up,
                          const std::vector<rolling_task>& tasks, const scan_options& scans,
                          std::string program)
     : config_(config), up_(up), scans_(scans), program_(std::move(program)) {
+  check_standbys();
+  if (!refusal_.empty()) return;
   detail::catalog_report store = read_store(config_path, rows);
   plan_.stored = std::move(store.stored);
   if (!store.failure.empty()) unchecked_[store.failure] = "the store";
@@ -134,6 +139,27 @@ result<detail::build_description> build_check::describe(const up_context& contex
         "it runs on another machine; run `coppice restart --check` there, or here with --program"};
   }
   return describe_program(context, node, settings_);
+}
+
+/// The running nodes may not require a standby, so their health says nothing about it.
+void build_check::check_standbys() {
+  const store_config& store = config_.store;
+  if (store.url.empty() || store.replicas > 1 || store.require_standby == false) return;
+  auto servers = local_store_servers(config_);
+  for (const std::string& url : store.shards.empty() ? std::vector{store.url} : store.shards) {
+    const auto engine = store_engine(url);
+    if (!engine || !(*engine)->shards->check_standby) continue;
+    if (servers) servers->url = url;
+    const auto checked = servers ? (*engine)->shards->check_standby(*servers) : servers.error();
+    if (checked) continue;
+    if (!servers || checked.error().code() != errc::invalid)
+      note_unchecked("the standby of ", detail::redacted(url), checked.error());
+    else
+      refusal_ = "a restarted node could not use " + detail::redacted(url) + ": " +
+                 sentence(checked.error()) +
+                 "\nTo accept that a failover loses acknowledged commits, set `require_standby = "
+                 "false` in [store] instead.";
+  }
 }
 
 void build_check::note_unchecked(const char* what, const std::string& node, const error& why) {

@@ -24,8 +24,8 @@ class build_check {
 
   /// `is_verbose`: also prints what is in order.
   void print(const terminal& to, bool is_verbose) const;
-  /// Empty unless a program would open another store file, or speaks another protocol. No flag
-  /// overrides this.
+  /// Empty unless a program would open another store file, speaks another protocol, or would wait
+  /// for a standby. No flag overrides this.
   const std::string& refusal() const noexcept { return refusal_; }
   /// Whether data that the running nodes can read would be unreadable.
   bool would_harm() const noexcept { return !found_.unreadable.empty(); }
@@ -56,6 +56,7 @@ class build_check {
   detail::catalog_report read_store(const std::string& config_path,
                                     const std::vector<node_row>& rows);
   result<detail::build_description> describe(const up_context& context, node_config node);
+  void check_standbys();
   void note_unchecked(const char* what, const std::string& node, const error& why);
   void add_program(const up_context& context, const node_config& node, const node_row& row);
   /// Replaces the catalog's entries for dropped events by those in a snapshot, if it can be read.

@@ -111,8 +111,10 @@ constexpr key store_keys[] = {
      .field = bind<&cluster_config::store, &store_config::require_standby>(),
      .what = "For PostgreSQL only. True: no commit is acknowledged, and no read is answered, "
              "unless a synchronous standby confirms it. Without such a standby, requests wait.",
-     .why = "A single server has no standby, and neither has a service that replicates the disk.",
-     .example = "true",
+     .why = "By default it is true for each URL that lists several hosts, because a failover would "
+            "otherwise lose acknowledged commits. It is false for one host, which may have no "
+            "standby.",
+     .example = "false",
      .agreed = true},
     {.name = "shards",
      .field = bind<&cluster_config::store, &store_config::shards>(),

@@ -42,6 +42,7 @@ error statement_error(const PGresult* failed) {
 
 result<void> connection::open(const server_options& to, purpose use) {
   options_ = to;
+  options_.require_standby = requires_standby(to);
   if (!options_.resolver) options_.resolver = std::make_shared<host_resolver>();
   auto primary = find_primary(options_, use);
   if (!primary) return close(primary.error());
@@ -72,7 +73,7 @@ result<void> connection::open(const server_options& to, purpose use) {
 
 /// The commit does not wait on the server, because each failed attempt would leave a backend there.
 result<void> connection::check_standby() {
-  if (!options_.require_standby) return {};
+  if (!needs_standby()) return {};
   if (auto logged = transact({{avoid_waiting}, {log_message}}); !logged)
     return close(logged.error());
   return await_standby();
@@ -90,7 +91,7 @@ error connection::lost() { return close(failure(one_line(PQerrorMessage(handle_)
 
 result<std::vector<rows>> connection::transact(std::vector<query> queries, confirm needed) {
   if (closed_) return *closed_;
-  if (!options_.require_standby) needed = confirm::nothing;
+  if (!needs_standby()) needed = confirm::nothing;
   if (pooled_ || needed != confirm::nothing) return transact_in_block(std::move(queries), needed);
   return execute_prepared(queries);  // a pipeline is an implicit transaction
 }
@@ -132,7 +133,7 @@ result<void> connection::check_same_server(std::uint64_t start) {
 }
 
 result<void> connection::await_standby() {
-  if (!options_.require_standby) return {};
+  if (!needs_standby()) return {};
   auto standbys = execute({{read_standbys}});
   if (!standbys) return close({errc::unreachable, standbys.error().why()->what});
   return await_position(std::move(standbys->front()), 0);

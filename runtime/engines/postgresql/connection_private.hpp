@@ -58,6 +58,7 @@ class connection {
   result<void> open(const server_options& to, purpose use = purpose::write);
   bool is_open() const noexcept { return handle_ != nullptr; }
   bool is_pooled() const noexcept { return pooled_; }
+  bool needs_standby() const noexcept { return options_.require_standby == true; }
   /// Disconnects. Returns `why`, and so do all later requests.
   error close(error why);
 
@@ -90,7 +91,7 @@ class connection {
 
   const std::stop_token& stop_;
   std::chrono::milliseconds& timeout_;
-  server_options options_{};
+  server_options options_{};  ///< `open` gives `require_standby` a value
   std::uint64_t timeline_ = 0;  ///< of the server; 0: unknown
   PGconn* handle_ = nullptr;
   std::optional<error> closed_;

@@ -127,6 +127,10 @@ std::vector<server_address> hosts_of(const server_options& to) {
   return all;
 }
 
+bool requires_standby(const server_options& to) {
+  return to.require_standby ? *to.require_standby : hosts_of(to).size() > 1;
+}
+
 std::string sslmode_advice(const server_options& to) {
   const std::string mode = sslmode_in(to.url);
   if (to.ca.empty() || mode.empty() || mode.starts_with("verify-") ||

@@ -37,6 +37,8 @@ struct server_address {
 
 /// The servers that the URL, its service file or the environment list, in order; at least one.
 std::vector<server_address> hosts_of(const server_options& to);
+/// `require_standby`, which is true by default if `hosts_of` finds several servers.
+bool requires_standby(const server_options& to);
 /// What to append to a connection error if `ca` overrides the URL's `sslmode`; otherwise empty.
 std::string sslmode_advice(const server_options& to);
 

@@ -35,7 +35,7 @@ class postgresql final : public database {
   std::size_t max_changes_per_write(std::span<const change> all) const override {
     return without_repeats(all.first(std::min(all.size(), max_batch_changes)), max_batch_bytes);
   }
-  bool has_costly_commits() const noexcept override { return options_.require_standby; }
+  bool has_costly_commits() const noexcept override { return server_.needs_standby(); }
   result<record> read(const look& l) override;
   result<std::vector<record>> read_together(std::span<const look> all) override;
   result<batch_outcome> write_and_read(std::span<const change> changes,

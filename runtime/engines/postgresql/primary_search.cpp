@@ -24,14 +24,14 @@ void poll_for(std::span<pollfd> sockets, std::chrono::nanoseconds longest) {
 }  // namespace
 
 primary_search::primary_search(const server_options& to, purpose use, std::uint64_t min_timeline)
-    : options_(to), purpose_(use), choice_{min_timeline, to.require_standby} {
+    : options_(to), purpose_(use), choice_{min_timeline, requires_standby(to)} {
   for (const server_address& host : hosts_of(to)) {
     server_probe& probe = probes_.emplace_back(to, use, host);
     if (host.needs_lookup()) to.resolver->refresh(host.host);
     else probe.start();
   }
   // With `require_standby`, a single host is a proxy or a name for the current primary.
-  may_fail_over_ = probes_.size() > 1 || to.require_standby;
+  may_fail_over_ = probes_.size() > 1 || choice_.needs_standby;
 }
 
 /// Replaces each resolved name by a probe per address. Returns whether any name was unresolved.

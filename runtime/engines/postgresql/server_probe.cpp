@@ -52,7 +52,7 @@ void server_probe::read_answer() {
   if (PQstatus(attempt_.get()) != CONNECTION_OK) return fail(PQerrorMessage(attempt_.get()));
   if (step_ == step::role)
     return ask(step::timeline,
-               (options_.require_standby ? read_timeline_and_standby : read_timeline).text);
+               (requires_standby(options_) ? read_timeline_and_standby : read_timeline).text);
   state_ = answer_;
   connected_ = std::move(attempt_);
   ended_ = clock::now();
@@ -71,7 +71,7 @@ void server_probe::take_role(const rows& found) {
 void server_probe::take_timeline(const rows& found) {
   if (found.count() == 0) return;  // some compatible servers have no write-ahead log functions
   answer_.timeline = found.number(0, 0);
-  answer_.has_standby = options_.require_standby && found.number(0, 1) != 0;
+  answer_.has_standby = requires_standby(options_) && found.number(0, 1) != 0;
 }
 
 void server_probe::fail(std::string why) {

@@ -67,6 +67,20 @@ result<void> relabel_database(server_options& to, const std::string& next) {
   return {};
 }
 
+result<void> check_standby(const server_options& to) {
+  if (!requires_standby(to)) return {};
+  const auto connect = [&to](bool require_standby) {
+    server_options options = to;
+    options.require_standby = require_standby;
+    auto timeout = connection::default_timeout;
+    return connection{to.stop, timeout}.open(options, purpose::read);
+  };
+  if (auto reached = connect(false); !reached) return reached;
+  if (auto confirmed = connect(true); !confirmed)
+    return error{errc::invalid, confirmed.error().why()->what};
+  return {};
+}
+
 }  // namespace
 }  // namespace pg
 
@@ -74,6 +88,7 @@ const shard_api postgresql_shards{.inspect = &pg::inspect_database,
                                   .relabel = &pg::relabel_database,
                                   .prepare_hold = &prepare_postgresql_hold,
                                   .write = &write_postgresql_shard,
-                                  .find_users = &find_postgresql_users};
+                                  .find_users = &find_postgresql_users,
+                                  .check_standby = &pg::check_standby};
 
 }  // namespace coppice::store

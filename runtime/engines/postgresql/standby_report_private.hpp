@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 namespace coppice::store::pg {
@@ -23,23 +24,27 @@ struct standby_report {
 
 /// Converts a result of `read_standbys`. Fails if no standby is synchronous.
 inline result<standby_report> standby_report_in(const rows& found) {
+  const auto refusal = [](const std::string& why) {
+    return failure(
+        "store.require_standby is on, as it is by default for a URL with several hosts, but " +
+        why);
+  };
   standby_report report;
   for (int i = 0; i < found.count(); ++i) {
     const std::string_view state = found.bytes(i, 3);
     if (state.empty())
-      return failure(
-          "store.require_standby is set, but this role may not see how far the standbys are; run "
-          "GRANT pg_read_all_stats TO <role> as an administrator");
+      return refusal(
+          "this role may not see how far the standbys are; run GRANT pg_read_all_stats TO <role> "
+          "as an administrator");
     if (state == "sync" || state == "quorum")
       report = {found.number(i, 0), found.number(i, 1),
                 std::max(report.on_standby, found.number(i, 2))};
   }
   if (report.server_start != 0) return report;
-  return failure(
-      found.count() == 0
-          ? "store.require_standby is set, but the primary has no synchronous standby; start one"
-          : "store.require_standby is set, but the primary has no synchronous standby; a connected "
-            "one is still catching up, or synchronous_standby_names does not list it");
+  return refusal(found.count() == 0
+                     ? "the primary has no synchronous standby; start one"
+                     : "the primary has no synchronous standby; a connected one is still catching "
+                       "up, or synchronous_standby_names does not list it");
 }
 
 }  // namespace coppice::store::pg

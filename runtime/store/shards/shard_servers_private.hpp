@@ -88,6 +88,9 @@ struct shard_api {
   result<std::unique_ptr<snapshot_writer>> (*write)(server_options& to, const std::string& next);
   /// Accepts any identity, and a store without shards. Null: the server cannot tell.
   result<usage> (*find_users)(const server_options& to) = nullptr;
+  /// Fails with `invalid` if a standby is required and the primary has none that confirms, and with
+  /// another code if the primary does not answer. Null: the server has no standbys.
+  result<void> (*check_standby)(const server_options& to) = nullptr;
 };
 
 /// The error of `relabel` and `write` for an unexpected identity.

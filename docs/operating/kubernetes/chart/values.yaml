@@ -13,7 +13,8 @@ store:
   # In place of `url`: up to 16 such URLs. Their number and order are fixed by the first installation.
   shards: []
   # `require_standby` in the cluster file: PostgreSQL acknowledges nothing without a standby.
-  requireStandby: false
+  # With null, that holds for each URL that lists several hosts.
+  requireStandby: null
   # The password, which the chart puts into a Secret; or your own Secret with the key `password`.
   password: ""
   existingSecret: ""

@@ -30,7 +30,7 @@
   "store" (dict
     "url" (.Values.store.url | default nil)
     "shards" (.Values.store.shards | default nil)
-    "require_standby" (.Values.store.requireStandby | default nil)) }}
+    "require_standby" .Values.store.requireStandby) }}
 {{- if or .Values.store.password .Values.store.existingSecret }}
   {{- $_ := set $file.store "password" "file:/etc/coppice/store/password" }}
 {{- end }}
