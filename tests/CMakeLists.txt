@@ -145,6 +145,7 @@ smoke_test(postgresql "PostgreSQL answers as a table does*")
 smoke_test(postgresql_standby "require_standby answers nothing that an emptied setting*"
            --subcase=directly)
 smoke_test(postgresql_default_standby "a URL with several hosts requires*")
+smoke_test(postgresql_hung_node "a node that hangs*" --subcase=directly)
 smoke_test(postgresql_vacuum "beside an open snapshot 2000 commits*")
 smoke_test(postgresql_visibility "a node creates no store beside*,row-level security fails*"
            --subcase=directly)

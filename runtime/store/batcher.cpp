@@ -45,6 +45,11 @@ void drop_catalog_rows(const change& committed, std::span<change> waiting) {
   }
 }
 
+/// Whether the database works, and has refused a batch because of one of its requests.
+bool is_caused_by_request(const error& why) {
+  return why.code() == errc::invalid || why.code() == errc::later;
+}
+
 }  // namespace
 
 batcher::batcher(opener open, std::shared_ptr<health> state)
@@ -142,7 +147,7 @@ void batcher::work() {
   std::uint64_t none = 0;  // request ids keep increasing across restarts
   detail::context_of(*cell_).last_request_id.compare_exchange_strong(
       none, first_number_ << calls_per_number);
-  if (!write() || !read()) return send_later(since);
+  if (!write() || !read() || !retry_locked()) return send_later(since);
   if (const auto now = clock::now(); all_ && sweeper_.run(*all_, now, clock::now))
     note_blocked(now);
   if (sweeper_.is_deleting()) send_after("sweep", database::shrink_interval, work_now{});
@@ -157,8 +162,7 @@ void batcher::drop_late_reads() {
   const detail::tick now = cell_->home().clock.read();
   std::size_t kept = 0;
   for (std::size_t i = 0; i < looks_.size(); ++i) {
-    const detail::request* const asked = detail_slot::peek(read_[i]);
-    if (asked && asked->until != 0 && asked->until <= now) {
+    if (is_late(read_[i], now)) {
       read_[i].answer(error{errc::timeout, "the store has not answered before the deadline"});
     } else if (kept++ != i) {
       looks_[kept - 1] = std::move(looks_[i]);
@@ -212,6 +216,10 @@ void batcher::check_marker(const record& found) {
   health_->report_commits(rewinds_.stored_number(), rewinds_.writer());
   if (lost == 0) return;
   for (change& c : changes_) rewind_detector::invalidate(c);
+  locked_.remove_if([](locked_changes::entry& each) {
+    rewind_detector::invalidate(each.what);
+    return false;
+  });
   health_->report_rewind(lost);
 }
 
@@ -223,7 +231,7 @@ void batcher::report_available() {
 
 /// Reports the error to `health_`. Returns whether to retry the request.
 bool batcher::handle_failure(const error& why) {
-  if (why.code() == errc::invalid && all_) return report_available(), false;
+  if (is_caused_by_request(why) && all_) return report_available(), false;
   const bool full = why.code() == errc::limit, transient = why.code() == errc::unreachable;
   if (!full) rewinds_.request_check();
   if (!full && !(transient && is_file_)) all_.reset();
@@ -259,15 +267,15 @@ result<std::vector<written>> batcher::commit(std::size_t& count) {
 /// confirmation.
 result<std::vector<written>> batcher::write_leading(std::size_t count) {
   const auto changes = std::span{changes_}.first(count);
-  if (count < changes_.size() || looks_.empty()) return write_what_fits(*all_, changes);
+  if (count < changes_.size() || looks_.empty() || !locked_.empty())
+    return write_what_fits(*all_, changes);
   auto done = all_->write_and_read(changes, looks_);
   if (done) {
     read_with_write_ = std::move(done->records);
     return std::move(done->changes);
   }
   if (done.error().code() == errc::limit) return refuse_as_full(*all_, changes);
-  if (done.error().code() != errc::invalid) return done.error();
-  return write_what_fits(*all_, changes);  // a read may be the cause
+  return done.error();
 }
 
 /// For a change that leaves no room for the marker, which is in front of it. The marker is written
@@ -281,40 +289,137 @@ result<std::vector<written>> batcher::write_marker_apart() {
 }
 
 bool batcher::write() {
-  for (std::size_t alone = 0; !changes_.empty();) {
+  for (std::size_t most = changes_.size(); !changes_.empty();) {
     const auto since = clock::now();
-    std::size_t count = alone > 0 ? 1 : changes_.size();
+    const auto is_free = [this](const change& c) { return !locked_.blocks(c); };
+    const auto leading = std::span{changes_}.first(std::min(most, changes_.size()));
+    auto count =
+        static_cast<std::size_t>(std::ranges::find_if_not(leading, is_free) - leading.begin());
+    if (count == 0) {
+      locked_.add(take_leading());
+      continue;
+    }
     const auto done = commit(count);
     const auto returned = note_blocked(since);
     if (!done && handle_failure(done.error())) return false;
-    if (!done && done.error().code() == errc::invalid && count > 1) {
-      alone = count;  // one change is invalid: write each alone so that the others succeed
-      continue;
+    if (!done && is_caused_by_request(done.error()) && count > 1) {
+      most = count / 2;  // the error does not say which change has caused it
+    } else if (!done && done.error().code() == errc::later) {
+      locked_.add(take_leading());
+    } else {
+      commit_timer_.answered(count, returned);
+      const std::size_t waiting = cell_->depth();  // before the answered callers send again
+      answer_leading(count, done);
+      group_commit_.on_commit(count, waiting, since, clock::now());
+      most = std::max(most, 2 * count);
     }
-    if (done) report_available();
-    if (done && std::any_of(done->begin(), done->end(), [](const written& w) { return w.full; }))
-      health_->report(availability::full, "it refuses writes; free space or raise its quota");
-    commit_timer_.answered(count, returned);
-    const std::size_t waiting = cell_->depth();  // before the answered callers send again
-    {
-      const wake_scope all{*answers_};
-      for (std::size_t i = 0; i < count; ++i) {
-        reply_slot<written>& slot = written_[i];
-        if (!done) slot.answer(done.error());
-        else if ((*done)[i].full)
-          slot.answer(error{errc::limit, "the store is full: free some space"});
-        else slot.answer(written{rewinds_.to_caller((*done)[i].version)});
-      }
-    }
-    for (std::size_t i = 0; done && i < count && count < changes_.size(); ++i)
-      if ((*done)[i].version != 0)
-        drop_catalog_rows(changes_[i], std::span{changes_}.subspan(count));
-    changes_.erase(changes_.begin(), changes_.begin() + static_cast<std::ptrdiff_t>(count));
-    written_.erase(written_.begin(), written_.begin() + static_cast<std::ptrdiff_t>(count));
-    if (alone > 0) --alone;
-    group_commit_.on_commit(count, waiting, since, clock::now());
   }
   return true;
+}
+
+/// Answers and removes the first `count` changes.
+void batcher::answer_leading(std::size_t count, const result<std::vector<written>>& done) {
+  if (done) report_available();
+  if (done && std::any_of(done->begin(), done->end(), [](const written& w) { return w.full; }))
+    health_->report(availability::full, "it refuses writes; free space or raise its quota");
+  {
+    const wake_scope all{*answers_};
+    for (std::size_t i = 0; i < count; ++i) {
+      reply_slot<written>& slot = written_[i];
+      if (!done) slot.answer(done.error());
+      else if ((*done)[i].full)
+        slot.answer(error{errc::limit, "the store is full: free some space"});
+      else slot.answer(written{rewinds_.to_caller((*done)[i].version)});
+    }
+  }
+  for (std::size_t i = 0; done && i < count && count < changes_.size(); ++i)
+    if ((*done)[i].version != 0) drop_catalog_rows(changes_[i], std::span{changes_}.subspan(count));
+  changes_.erase(changes_.begin(), changes_.begin() + static_cast<std::ptrdiff_t>(count));
+  written_.erase(written_.begin(), written_.begin() + static_cast<std::ptrdiff_t>(count));
+}
+
+/// Removes the first change unanswered. Its next attempt is due when its age has doubled.
+locked_changes::entry batcher::take_leading() {
+  const auto now = clock::now(), arrived = commit_timer_.withdraw();
+  locked_changes::entry taken{
+      std::move(changes_.front()), std::move(written_.front()), arrived,
+      now + std::clamp<clock::duration>(now - arrived, first_pause, longest_pause)};
+  changes_.erase(changes_.begin());
+  written_.erase(written_.begin());
+  return taken;
+}
+
+/// Attempts one change at most, so that new requests wait for no more than that. No other request
+/// may be waiting for the database. Returns false if the database is unavailable.
+bool batcher::retry_locked() {
+  if (locked_.empty()) return true;
+  const auto since = clock::now();
+  bool is_available = true;
+  const locked_changes::number next = locked_.next();
+  if (locked_changes::entry& first = locked_.at(next); first.due <= since) {
+    changes_.push_back(std::move(first.what));
+    written_.push_back(std::move(first.slot));
+    commit_timer_.arrived(first.arrived);
+    std::size_t count = 1;
+    const auto done = commit(count);
+    const auto returned = note_blocked(since);
+    is_available = done || !handle_failure(done.error());
+    if (!done && (!is_available || done.error().code() == errc::later)) {
+      first = take_leading();
+    } else {
+      commit_timer_.answered(count, returned);
+      answer_leading(count, done);
+      locked_.remove(next);
+    }
+  }
+  // Callers that time out and ask again would otherwise fill the memory.
+  locked_.remove_if([this, now = cell_->home().clock.read()](locked_changes::entry& each) {
+    if (!is_late(each.slot, now)) return false;
+    expire_if_late(each.what, each.slot, now);
+    commit_timer_.arrived(each.arrived);
+    commit_timer_.answered(1, clock::now());
+    return true;
+  });
+  resume_blocked_reads();
+  if (!locked_.empty()) {
+    const auto left = locked_.at(locked_.next()).due - clock::now();
+    send_after("locked", std::max(std::chrono::ceil<std::chrono::milliseconds>(left), 0ms),
+               work_now{});
+  }
+  return is_available;
+}
+
+void batcher::set_blocked_reads_aside() {
+  std::vector<look> looks = std::exchange(looks_, {});
+  std::vector<reply_slot<record>> slots = std::exchange(read_, {});
+  std::vector<clock::time_point> arrivals(looks.size());
+  std::ranges::generate(arrivals, [this] { return read_timer_.withdraw(); });
+  read_with_write_.clear();
+  for (std::size_t i = 0; i < looks.size(); ++i) {
+    if (locked_.blocks(looks[i])) {
+      blocked_reads_.push_back({std::move(looks[i]), std::move(slots[i]), arrivals[i]});
+    } else {
+      looks_.push_back(std::move(looks[i]));
+      read_.push_back(std::move(slots[i]));
+      read_timer_.arrived(arrivals[i]);
+    }
+  }
+}
+
+/// Also drops the blocked reads whose deadline has passed.
+void batcher::resume_blocked_reads() {
+  const detail::tick now = cell_->home().clock.read();
+  for (blocked_read& each : std::exchange(blocked_reads_, {})) {
+    if (locked_.blocks(each.what) && !is_late(each.slot, now)) {
+      blocked_reads_.push_back(std::move(each));
+      continue;
+    }
+    looks_.push_back(std::move(each.what));
+    read_.push_back(std::move(each.slot));
+    read_timer_.arrived(each.arrived);
+  }
+  drop_late_reads();
+  if (!looks_.empty()) send(self(), work_now{});
 }
 
 /// Returns the records of some of the leading reads.
@@ -331,6 +436,7 @@ result<std::vector<record>> batcher::fetch(std::span<const look> looks) {
 }
 
 bool batcher::read() {
+  if (!locked_.empty()) set_blocked_reads_aside();
   std::size_t begun = 0;
   bool succeeded = true, alone = false;
   while (begun < looks_.size()) {

@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/delivery.hpp>
 #include <coppice/runtime/store/group_commit_private.hpp>
 #include <coppice/runtime/store/health_private.hpp>
+#include <coppice/runtime/store/locked_changes_private.hpp>
 #include <coppice/runtime/store/request_timer_private.hpp>
 #include <coppice/runtime/store/rewind_detector_private.hpp>
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
@@ -28,6 +29,9 @@ struct probe_due {};
 /// While the database is unavailable, all requests wait and are then retried. A change that had
 /// already been written fails its version check, and the caller recognises its own write by the
 /// record's content.
+///
+/// A row that another transaction has locked delays only the changes and reads of that row. The
+/// batcher halves a refused batch until it has found the change, and retries that one separately.
 class batcher : public actor<change, look, work_now, probe_due> {
  public:
   using opener = std::function<result<std::unique_ptr<database>>(std::stop_token)>;
@@ -46,8 +50,15 @@ class batcher : public actor<change, look, work_now, probe_due> {
  private:
   /// The maximum batch size: a few milliseconds of work for a disk.
   static constexpr std::size_t max_batch_size = 4'096;
-  /// The backoff between connection attempts.
+  /// The backoff between connection attempts, and between the attempts of a locked change.
   static constexpr std::chrono::milliseconds first_pause{10}, longest_pause{500};
+
+  /// A read of a row that one of the `locked_` changes writes.
+  struct blocked_read {
+    look what;
+    reply_slot<record> slot;
+    std::chrono::steady_clock::time_point arrived;
+  };
 
   void gather();
   void work();
@@ -59,6 +70,11 @@ class batcher : public actor<change, look, work_now, probe_due> {
   result<std::vector<written>> write_leading(std::size_t count);
   result<std::vector<written>> write_marker_apart();
   bool write();
+  void answer_leading(std::size_t count, const result<std::vector<written>>& done);
+  locked_changes::entry take_leading();
+  bool retry_locked();
+  void set_blocked_reads_aside();
+  void resume_blocked_reads();
   bool read();
   result<std::vector<record>> fetch(std::span<const look> looks);
   bool handle_failure(const error& why);
@@ -81,6 +97,8 @@ class batcher : public actor<change, look, work_now, probe_due> {
   std::vector<look> looks_;
   std::vector<reply_slot<record>> read_;
   std::vector<record> read_with_write_;  ///< for the leading `looks_`, from `write` to `read`
+  locked_changes locked_;  ///< all arrived before `changes_`
+  std::vector<blocked_read> blocked_reads_;
   std::optional<detail::delivery> answers_;  ///< wakes recipients after all replies are sent
   request_timer commit_timer_, read_timer_;
   arrival_times in_mailbox_;  ///< see `note_blocked`

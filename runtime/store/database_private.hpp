@@ -32,7 +32,8 @@ struct batch_outcome {
 ///
 /// Errors: `limit`, the store is full and nothing was written; `unreachable`, it does not respond
 /// and the outcome is unknown, so retry; `failed`, the same for a file, which must be opened again;
-/// `invalid`, one of the requests can never succeed, and nothing was written.
+/// `invalid`, one of the requests can never succeed, and nothing was written; `later`, another
+/// transaction has locked a row of one of the changes, and nothing was written.
 class database {
  public:
   database() = default;
@@ -56,6 +57,7 @@ class database {
   /// Performs as many of the leading reads as fit into one request.
   virtual result<std::vector<record>> read_together(std::span<const look> all);
   /// Like `write`, and then performs the leading reads that fit into the same request, if any do.
+  /// A read that fails is left out.
   virtual result<batch_outcome> write_and_read(std::span<const change> changes,
                                                std::span<const look> looks);
   /// Returns a number greater than all earlier ones and than the clock in microseconds.

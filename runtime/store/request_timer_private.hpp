@@ -44,6 +44,8 @@ class request_timer {
   void arrived(arrival_times::time_point at) { waiting_.add(at); }
   /// The oldest `count` requests have their result or their error.
   void answered(std::size_t count, arrival_times::time_point now);
+  /// Removes the oldest request unanswered, and returns the time to pass to `arrived` later.
+  arrival_times::time_point withdraw() { return waiting_.take(1).at; }
 
  private:
   detail::metric_series& seconds_;

@@ -14,6 +14,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 #include <thread>
 #include <vector>
 
@@ -45,6 +46,10 @@ class tcp_relay {
 
   /// Discards all further bytes of the connections so far. New connections work.
   void forget_connections() { forgotten_ = accepted_.load(); }
+  /// At the next request that contains `hang_marker`, the relay behaves like a paused client: it
+  /// passes on all but the last `withheld` bytes, and then neither reads nor closes anything.
+  void hang_at_marker(int withheld) { withheld_ = withheld; }
+  static constexpr const char* hang_marker = "the relay hangs here";
   std::size_t accepted() const { return accepted_; }
   /// The connections that neither side has closed.
   std::size_t open() const { return accepted_ - closed_; }
@@ -63,10 +68,11 @@ class tcp_relay {
   void run() {
     while (!ending_) {
       std::vector<pollfd> all{{listener_, POLLIN, 0}};
-      for (const int end : ends_) all.push_back({end, POLLIN, 0});
+      if (!hangs_)
+        for (const int end : ends_) all.push_back({end, POLLIN, 0});
       ::poll(all.data(), all.size(), 10);
       for (std::size_t i = 1; i < all.size(); ++i)
-        if (all[i].revents != 0 && ends_[i - 1] >= 0) forward(i - 1);
+        if (all[i].revents != 0 && !hangs_ && ends_[i - 1] >= 0) forward(i - 1);
       if (all[0].revents != 0) accept();
     }
   }
@@ -87,8 +93,11 @@ class tcp_relay {
 
   void forward(std::size_t from) {
     std::array<char, 16'384> bytes{};
-    const ssize_t size = ::recv(ends_[from], bytes.data(), bytes.size(), 0);
+    ssize_t size = ::recv(ends_[from], bytes.data(), bytes.size(), 0);
     if (size > 0) {
+      hangs_ = withheld_ >= 0 &&
+               std::string_view{bytes.data(), bytes.data() + size}.contains(hang_marker);
+      if (hangs_) size -= withheld_;
       if (from / 2 >= forgotten_)
         ::send(ends_[from ^ 1], bytes.data(), static_cast<std::size_t>(size), MSG_NOSIGNAL);
       return;
@@ -104,6 +113,8 @@ class tcp_relay {
   const int listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   std::vector<int> ends_;  ///< two for each connection: to the client, and to the server
   std::atomic<std::size_t> accepted_{0}, closed_{0}, forgotten_{0};
+  std::atomic<int> withheld_{-1};
+  bool hangs_ = false;
   std::atomic<bool> ending_{false};
   std::thread thread_;
 };

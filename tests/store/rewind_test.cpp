@@ -85,11 +85,10 @@ class table_connection final : public database {
   }
   result<batch_outcome> write_and_read(std::span<const change> changes,
                                        std::span<const look> looks) override {
-    if (auto readable = read_together(looks); !readable) return readable.error();
     auto done = database::write_and_read(changes, looks);
     if (!done) return done;
     if (auto found = read_together(looks)) done->records = std::move(*found);
-    ++to_.reads_with_writes;
+    if (!done->records.empty()) ++to_.reads_with_writes;
     return done;
   }
 

@@ -21,13 +21,15 @@ constexpr std::chrono::microseconds shortest_poll{100}, longest_poll{50'000};
 constexpr std::size_t transactions_per_plan = 100;
 
 /// See "PostgreSQL Error Codes" in the server's manual.
-error statement_error(const PGresult* failed) {
+error statement_error(const PGresult* failed, bool waits_only_for_rows) {
   const char* const field = PQresultErrorField(failed, PG_DIAG_SQLSTATE);
   const std::string_view state = field ? field : "";
   const char* const summary = PQresultErrorField(failed, PG_DIAG_MESSAGE_PRIMARY);
   const std::string text = one_line(PQresultErrorMessage(failed));
   if (state == "53100") return failure(text, errc::limit);
   if (state.starts_with("22") || state.starts_with("54")) return failure(text, errc::invalid);
+  if (summary && state == "55P03" && waits_only_for_rows)
+    return failure(one_line(summary) + "; another transaction has locked a row", errc::later);
   if (summary && state == "55P03")
     return failure(one_line(summary) +
                    "; look in pg_stat_activity for a table lock, a restore, or a commit that waits "
@@ -55,8 +57,7 @@ result<void> connection::open(const server_options& to, purpose use) {
   const auto backend = execute({{backend_pid}});
   if (!backend) return backend.error();
   pooled_ = std::cmp_not_equal(backend->front().number(0, 0), PQbackendPID(handle_));
-  if (!pooled_)
-    if (auto set = execute({{apply_settings, {for_session}}}); !set) return set.error();
+  if (auto set = update_settings(); !set) return set;
   const std::string server = std::string{PQhost(handle_)} + " port " + PQport(handle_);
   const auto checked = check_standby();
   if (checked) return {};
@@ -89,38 +90,68 @@ error connection::close(error why) {
 
 error connection::lost() { return close(failure(one_line(PQerrorMessage(handle_)))); }
 
-result<std::vector<rows>> connection::transact(std::vector<query> queries, confirm needed) {
-  if (closed_) return *closed_;
-  if (!needs_standby()) needed = confirm::nothing;
-  if (pooled_ || needed != confirm::nothing) return transact_in_block(std::move(queries), needed);
-  return execute_prepared(queries);  // a pipeline is an implicit transaction
+/// The server's limit exceeds `timeout_`, so that a slow request expires here first, and gets more
+/// time for its retry.
+result<void> connection::update_settings() {
+  std::string limit = int8(static_cast<std::uint64_t>(2 * timeout_.count()));
+  if (limit == time_limit_) return {};
+  time_limit_ = std::move(limit);
+  if (pooled_) return {};
+  if (auto set = execute({{apply_settings, {for_session, time_limit_}}}); !set)
+    return close(set.error());
+  return {};
 }
 
-result<std::vector<rows>> connection::transact_in_block(std::vector<query> queries,
-                                                        confirm needed) {
-  const std::ptrdiff_t first = pooled_ ? 2 : 1, end = first + std::ssize(queries);
-  if (pooled_) queries.insert(queries.begin(), query{apply_settings, {for_transaction}});
-  queries.insert(queries.begin(), query{begin_read_committed});
-  if (needed == confirm::nothing) queries.push_back({commit_transaction});
-  else queries.insert(queries.end(), {{log_message}, {commit_transaction}, {read_standbys}});
-  auto results = pooled_ ? execute(queries) : execute_prepared(queries);
-  if (!results) {
-    // An error of `read_standbys` follows the commit, so it must not mean that nothing was written.
-    if (needed != confirm::nothing && PQtransactionStatus(handle_) == PQTRANS_IDLE)
-      return close({errc::unreachable, results.error().why()->what});
-    abandon_transaction();
-    return results;
-  }
+result<std::vector<rows>> connection::transact(std::vector<query> queries, confirm needed,
+                                               std::vector<query> reads) {
+  if (closed_) return *closed_;
+  if (auto set = update_settings(); !set) return set.error();
+  if (!needs_standby()) needed = confirm::nothing;
+  if (pooled_ || needed != confirm::nothing || !reads.empty())
+    return transact_in_block(std::move(queries), needed, std::move(reads));
+  if (auto ready = prepare(queries); !ready) return ready.error();
+  return execute(queries);  // a pipeline is an implicit transaction
+}
+
+result<std::vector<rows>> connection::transact_in_block(std::vector<query> queries, confirm needed,
+                                                        std::vector<query> reads) {
+  std::vector<query> all;
+  std::vector<std::size_t> wanted;  // the places of the caller's queries in `all`
+  const auto add = [&](std::vector<query>& block, bool is_explicit) {
+    if (is_explicit) all.push_back({begin_read_committed});
+    if (pooled_) all.push_back({apply_settings, {for_transaction, time_limit_}});
+    for (query& each : block) {
+      wanted.push_back(all.size());
+      all.push_back(std::move(each));
+    }
+  };
+  add(queries, true);
+  const std::size_t message = all.size();
+  if (needed != confirm::nothing) all.push_back({log_message});
+  all.push_back({commit_transaction});
+  const std::size_t committed = all.size();
+  if (!reads.empty()) add(reads, pooled_);
+  if (!reads.empty() && pooled_) all.push_back({commit_transaction});
+  if (needed != confirm::nothing) all.push_back({read_standbys});
+  if (auto ready = prepare(all); !ready) return ready.error();
+  auto got = exchange(all);
+  if (!got) return got.error();
+
+  if (got->failed) abandon_transaction();
+  if (got->results.size() < committed) return *got->failed;
   if (pooled_)
-    if (auto same = check_same_server((*results)[1].number(0, 0)); !same) return same.error();
+    if (auto same = check_same_server(got->results[1].number(0, 0)); !same) return same.error();
+  if (got->failed) wanted.resize(queries.size());
   if (needed != confirm::nothing) {
-    const std::uint64_t position =
-        needed == confirm::reads ? results->begin()[end].number(0, 0) : 0;
-    if (auto confirmed = await_position(std::move(results->back()), position); !confirmed)
-      return confirmed.error();
+    // `reads` can see commits that follow the message.
+    const bool is_message_last = needed == confirm::reads && reads.empty();
+    const std::uint64_t position = is_message_last ? got->results[message].number(0, 0) : 0;
+    const auto confirmed =
+        got->failed ? await_standby() : await_position(std::move(got->results.back()), position);
+    if (!confirmed) return confirmed.error();
   }
-  results->erase(results->begin() + end, results->end());
-  results->erase(results->begin(), results->begin() + first);
+  std::vector<rows> results;
+  for (const std::size_t place : wanted) results.push_back(std::move(got->results[place]));
   return results;
 }
 
@@ -162,19 +193,18 @@ result<void> connection::await_position(rows standbys, std::uint64_t position) {
   }
 }
 
-result<std::vector<rows>> connection::execute_prepared(const std::vector<query>& queries) {
-  if (++transactions_ % transactions_per_plan == 0)
-    if (auto discarded = execute({{discard_plans}}); !discarded) return discarded.error();
-  for (const query& q : queries)
-    if (auto ready = prepare(q.sql); !ready) return ready.error();
-  return execute(queries);
+result<std::vector<rows>> connection::execute(const std::vector<query>& queries) {
+  auto got = exchange(queries);
+  if (!got) return got.error();
+  if (got->failed) return *got->failed;
+  return std::move(got->results);
 }
 
-result<std::vector<rows>> connection::execute(const std::vector<query>& queries) {
+result<connection::replies> connection::exchange(const std::vector<query>& queries) {
   if (closed_) return *closed_;
   for (const query& q : queries)
     if (!send(q)) return lost();
-  return receive();
+  return receive(queries);
 }
 
 void connection::abandon_transaction() {
@@ -183,11 +213,18 @@ void connection::abandon_transaction() {
   if (auto done = execute({{roll_back}}); !done) static_cast<void>(close(done.error()));
 }
 
-result<void> connection::prepare(const statement& sql) {
-  if (!sql.name || prepared_.contains(sql.name)) return {};
-  if (!PQsendPrepare(handle_, sql.name, sql.text, 0, nullptr)) return lost();
-  if (auto done = receive(); !done) return done.error();
-  prepared_.insert(sql.name);
+result<void> connection::prepare(const std::vector<query>& queries) {
+  if (pooled_) return {};
+  if (++transactions_ % transactions_per_plan == 0)
+    if (auto discarded = execute({{discard_plans}}); !discarded) return discarded.error();
+  for (const query& q : queries) {
+    if (!q.sql.name || prepared_.contains(q.sql.name)) continue;
+    if (!PQsendPrepare(handle_, q.sql.name, q.sql.text, 0, nullptr)) return lost();
+    const auto done = receive({});
+    if (!done) return done.error();
+    if (done->failed) return *done->failed;
+    prepared_.insert(q.sql.name);
+  }
   return {};
 }
 
@@ -209,7 +246,7 @@ bool connection::send(const query& q) {
 }
 
 /// Ends the pipeline and reads all its results.
-result<std::vector<rows>> connection::receive() {
+result<connection::replies> connection::receive(std::span<const query> sent) {
   if (!PQpipelineSync(handle_)) return lost();
   const time_point deadline = std::chrono::steady_clock::now() + timeout_;
   successor_watch watch{options_, timeline_};
@@ -228,13 +265,14 @@ result<std::vector<rows>> connection::receive() {
     const auto status = PQresultStatus(next.get());
     if (status == PGRES_PIPELINE_SYNC) break;
     if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK) results.push_back(std::move(next));
-    else if (!failed) failed = statement_error(next.get());
+    else if (!failed)
+      failed = statement_error(
+          next.get(), results.size() < sent.size() && sent[results.size()].waits_only_for_rows);
   }
   if (standby_wait_cancelled_)
     return close(failure(
         "the wait for the synchronous standby was cancelled; the standby may lack the commit"));
-  if (failed) return *failed;
-  return results;
+  return replies{std::move(results), std::move(failed)};
 }
 
 result<void> connection::wait_for_result(time_point deadline, successor_watch& watch) {

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <span>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -22,6 +23,7 @@ namespace coppice::store::pg {
 struct query {
   statement sql;
   std::vector<std::string_view> parameters{};
+  bool waits_only_for_rows = false;  ///< an earlier query has taken all its other locks
 };
 
 class successor_watch;
@@ -39,7 +41,8 @@ enum class confirm : std::uint8_t {
 /// pooled connection therefore keeps no state on the server: it repeats its settings in every
 /// transaction and prepares no statements.
 ///
-/// Errors: `limit`, the disk is full; `invalid`, the server will never accept the data;
+/// Errors: `limit`, the disk is full; `invalid`, the server will never accept the data; `later`,
+/// a row is locked, see `query::waits_only_for_rows`;
 /// `unreachable`, anything else, and the transaction may have been committed.
 class connection {
  public:
@@ -64,7 +67,12 @@ class connection {
 
   /// Runs the queries in one round trip as one READ COMMITTED transaction under `apply_settings`,
   /// and returns a result for each. A commit whose wait for the standby is cancelled fails.
-  result<std::vector<rows>> transact(std::vector<query> queries, confirm needed = confirm::nothing);
+  ///
+  /// `reads` run in the same round trip, but after the commit, so that the transaction holds no
+  /// lock while the server waits to send their rows. Their results follow, unless one of them
+  /// fails.
+  result<std::vector<rows>> transact(std::vector<query> queries, confirm needed = confirm::nothing,
+                                     std::vector<query> reads = {});
   /// Runs the queries in one round trip, as part of a transaction that the caller begins,
   /// configures and commits.
   result<std::vector<rows>> execute(const std::vector<query>& queries);
@@ -77,20 +85,29 @@ class connection {
  private:
   using time_point = std::chrono::steady_clock::time_point;
 
-  result<std::vector<rows>> transact_in_block(std::vector<query> queries, confirm needed);
-  result<std::vector<rows>> execute_prepared(const std::vector<query>& queries);
+  /// The results of a pipeline's queries, up to the first that has failed.
+  struct replies {
+    std::vector<rows> results{};
+    std::optional<error> failed{};
+  };
+
+  result<std::vector<rows>> transact_in_block(std::vector<query> queries, confirm needed,
+                                              std::vector<query> reads);
+  result<void> update_settings();
+  result<void> prepare(const std::vector<query>& queries);
+  result<replies> exchange(const std::vector<query>& queries);
   result<void> check_standby();
   result<void> await_position(rows standbys, std::uint64_t position);
   result<void> check_same_server(std::uint64_t start);
-  result<void> prepare(const statement& sql);
   bool send(const query& q);
-  result<std::vector<rows>> receive();
+  result<replies> receive(std::span<const query> sent);
   result<void> wait_for_result(time_point deadline, successor_watch& watch);
   error lost();
   static void on_notice(void* self, const PGresult* notice);
 
   const std::stop_token& stop_;
   std::chrono::milliseconds& timeout_;
+  std::string time_limit_;  ///< the parameter of the last `apply_settings`
   server_options options_{};  ///< `open` gives `require_standby` a value
   std::uint64_t timeline_ = 0;  ///< of the server; 0: unknown
   PGconn* handle_ = nullptr;

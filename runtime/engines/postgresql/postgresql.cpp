@@ -9,7 +9,9 @@
 #include <coppice/runtime/engines/postgresql/write_batch_private.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
+#include <optional>
 #include <utility>
 
 namespace coppice::store {
@@ -21,6 +23,33 @@ constexpr std::size_t max_batch_bytes = std::size_t{16} << 20, max_batch_changes
 /// The server closes a connection that sends a message of 1 GiB.
 constexpr std::size_t max_change_bytes = std::size_t{512} << 20;
 constexpr std::size_t max_batch_reads = 256;
+
+/// How long a write waits for a locked row, while all other requests of the node wait behind it.
+/// The usual wait outlasts another node's commit. Once that has expired, the batcher searches for
+/// the locked changes and retries them, and each of those attempts must fail quickly.
+class row_lock_wait {
+ public:
+  std::string milliseconds() const { return int8(is_recent(clock::now()) ? 1 : 100); }
+  /// Returns true once, when waits have kept expiring for so long that an operator should know.
+  bool expired() {
+    const auto now = clock::now();
+    if (!is_recent(now)) warn_at_ = now + 2 * memory;
+    last_ = now;
+    if (now < warn_at_) return false;
+    warn_at_ = clock::time_point::max();
+    return true;
+  }
+
+ private:
+  using clock = std::chrono::steady_clock;
+  /// Exceeds the batcher's longest pause between attempts.
+  static constexpr std::chrono::seconds memory{1};
+
+  bool is_recent(clock::time_point now) const { return last_ && now - *last_ < memory; }
+
+  std::optional<clock::time_point> last_;
+  clock::time_point warn_at_{};
+};
 
 /// The records of one cluster, over one connection. Every request checks the store's identity,
 /// because a connection can outlive a restore.
@@ -49,11 +78,13 @@ class postgresql final : public database {
   result<void> check_identity();
   query identity_query() const { return {find_store_as_reader, {cluster_.lock, cluster_.name}}; }
   error replaced();
+  error failed_write(error why);
 
   server_options& options_;
   const cluster_scope cluster_;
   connection server_{stop, options_.timeout};
   std::string id_;
+  row_lock_wait row_wait_;
   /// Grows while the scans are small. The server also executes those that do not fit into its
 /// reply.
   std::size_t reads_per_batch_ = read_batch::max_scan_bytes / max_row_bytes;
@@ -113,6 +144,14 @@ error postgresql::replaced() {
                                "' was restored or deleted; stop all nodes, then start them"));
 }
 
+error postgresql::failed_write(error why) {
+  if (why.code() == errc::later && row_wait_.expired() && options_.warn)
+    options_.warn(std::string{failure_prefix} +
+                  "another transaction keeps rows of coppice_records locked, so their keys wait; "
+                  "look in pg_stat_activity for a transaction that stays open");
+  return why;
+}
+
 result<batch_outcome> postgresql::write_and_read(std::span<const change> changes,
                                                  std::span<const look> looks) {
   for (const change& c : changes)
@@ -122,28 +161,31 @@ result<batch_outcome> postgresql::write_and_read(std::span<const change> changes
                      errc::invalid);
   const write_batch writes{cluster_, changes};
   const read_batch reads{cluster_, looks.first(std::min(looks.size(), reads_per_batch_))};
-  std::vector<query> queries;
-  if (!changes.empty()) queries = {{lock_for_write, {cluster_.lock}}, writes.as_query(id_)};
-  const std::size_t first_read = queries.size();
-  reads.add_queries(queries);
-  if (changes.empty()) queries.push_back(identity_query());
+  std::vector<query> read_queries;
+  reads.add_queries(read_queries);
+  if (!looks.empty() || changes.empty()) read_queries.push_back(identity_query());
+  const std::size_t first_read = changes.empty() ? 0 : 2;
   const bool only_reads = std::ranges::all_of(changes, &change::confirms);
+  const std::string row_wait = row_wait_.milliseconds();
   const auto results =
-      server_.transact(std::move(queries), only_reads ? confirm::reads : confirm::commit);
-  if (!results) return results.error();
+      changes.empty() ? server_.transact(std::move(read_queries), confirm::reads)
+                      : server_.transact(
+                            {{lock_for_write, {cluster_.lock, row_wait}}, writes.as_query(id_)},
+                            only_reads ? confirm::reads : confirm::commit, std::move(read_queries));
+  if (!results) return failed_write(results.error());
 
-  batch_outcome done{.records = reads.records(std::span{*results}.subspan(first_read))};
-  if (done.records.size() < reads.size()) reads_per_batch_ = done.records.size();
-  else if (reads.size() == reads_per_batch_)
-    reads_per_batch_ = std::min(2 * reads_per_batch_, max_batch_reads);
-  if (changes.empty()) {
+  batch_outcome done;
+  if (results->size() > first_read) {
     if (mark_in(results->back()).id != id_) return replaced();
-    return done;
+    done.records = reads.records(std::span{*results}.subspan(first_read));
+    if (done.records.size() < reads.size()) reads_per_batch_ = done.records.size();
+    else if (reads.size() == reads_per_batch_)
+      reads_per_batch_ = std::min(2 * reads_per_batch_, max_batch_reads);
   }
-  // The write's lock extends its check of the identity to the reads. Without a row, either all
-  // version checks failed, or that check did.
+  if (changes.empty()) return done;
+  // Without a row, either all version checks failed, or the check of the identity did.
   const rows& passed = (*results)[first_read - 1];
-  if (passed.count() == 0)
+  if (passed.count() == 0 && results->size() == first_read)
     if (auto same_store = check_identity(); !same_store) return same_store.error();
   options_.timeout = connection::default_timeout;
   done.changes = writes.outcomes(passed);
@@ -185,8 +227,8 @@ result<std::uint64_t> postgresql::next_version() {
 bool postgresql::sweep(std::uint64_t below, std::uint32_t) {
   const std::string prefix = cluster_.prefix + std::string{actor_record_prefix};
   // The next sweep makes up for a failure.
-  static_cast<void>(server_.transact(
-      {{lock_for_write, {cluster_.lock}}, {drop_tombstones, {prefix, int8(below)}}}));
+  static_cast<void>(server_.transact({{lock_for_write, {cluster_.lock, row_wait_.milliseconds()}},
+                                      {drop_tombstones, {prefix, int8(below)}}}));
   return false;
 }
 

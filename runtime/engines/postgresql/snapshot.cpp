@@ -86,12 +86,13 @@ result<void> backup_reader::connect(const server_options& to) {
 }
 
 result<void> backup_reader::begin(const server_options& to) {
-  const auto found = transaction_.run(setup_timeout, {{begin_snapshot},
-                                                      {wait_longer_for_locks},
-                                                      {pin_tables},
-                                                      {apply_settings, {for_transaction}},
-                                                      {allow_long_transaction},
-                                                      {find_store, {cluster_.name}}});
+  const auto found =
+      transaction_.run(setup_timeout, {{begin_snapshot},
+                                       {wait_longer_for_locks},
+                                       {pin_tables},
+                                       {apply_settings, {for_transaction, no_time_limit}},
+                                       {allow_long_transaction},
+                                       {find_store, {cluster_.name}}});
   if (!found) return found.error();
   if (found->count() == 0) return no_store();
   const store_mark mark = mark_in(*found);
@@ -147,6 +148,7 @@ class lock_hold final : public snapshot_hold {
   result<void> begin() override {
     const auto locked = lock_.run(
         setup_timeout, {{begin_read_committed},
+                        {apply_settings, {for_transaction, no_time_limit}},
                         {limit_hold, {int8(max_wait.count()), int8(max_duration.count())}},
                         {lock_for_restore, {cluster_scope{options_.cluster}.lock}},
                         {read_server_start}});
@@ -204,12 +206,13 @@ result<void> restore_writer::open(const server_options& to) {
   const std::string no_number = int8(0);
   const query claim = is_shard ? query{relabel_store, {cluster_.name, format_, to.id, id_}}
                                : query{replace_store, {cluster_.name, format_, id_, no_number}};
-  const auto locked = transaction_.run(page_timeout, {{begin_read_committed},
-                                                      {apply_settings, {for_transaction}},
-                                                      {allow_long_transaction},
-                                                      {wait_longer_for_locks},
-                                                      {lock_for_restore, {cluster_.lock}},
-                                                      claim});
+  const auto locked =
+      transaction_.run(page_timeout, {{begin_read_committed},
+                                      {apply_settings, {for_transaction, no_time_limit}},
+                                      {allow_long_transaction},
+                                      {wait_longer_for_locks},
+                                      {lock_for_restore, {cluster_.lock}},
+                                      claim});
   if (!locked) return locked.error();
   if (is_shard && locked->count() == 0) return changed_concurrently();
   const auto deleted =

@@ -20,7 +20,11 @@ inline constexpr statement begin_read_committed{"BEGIN ISOLATION LEVEL READ COMM
 inline constexpr statement commit_transaction{"COMMIT", "commit"};
 inline constexpr statement roll_back{"ROLLBACK"};
 
-/// $1 is `for_session` or `for_transaction`. Returns the server's start time.
+/// $1 is `for_session` or `for_transaction`. $2 limits a transaction, in ms, on version 17 and
+/// later. Returns the server's start time.
+///
+/// The TCP settings mirror the client's. With them and $2, the server ends the transaction of a
+/// client that is paused or lost, and so releases its locks.
 ///
 /// A backend that waits for a lock does not notice that its client has left, so `lock_timeout` is
 /// shorter than the client's timeout. The planner settings make every statement use the primary
@@ -32,6 +36,11 @@ inline constexpr statement apply_settings{R"(
     set_config('client_min_messages', 'warning', $1),
     set_config('default_transaction_isolation', 'read committed', $1),
     set_config('lock_timeout', '2s', $1),
+    set_config('tcp_user_timeout', '5000', $1),
+    set_config('tcp_keepalives_idle', '3', $1),
+    set_config('tcp_keepalives_interval', '3', $1),
+    CASE WHEN current_setting('transaction_timeout', true) IS NOT NULL
+      THEN set_config('transaction_timeout', $2::int8::text, $1) END,
     set_config('row_security', 'off', $1),
     set_config('enable_seqscan', 'off', $1),
     set_config('enable_bitmapscan', 'off', $1),
@@ -40,6 +49,7 @@ inline constexpr statement apply_settings{R"(
     set_config('jit', 'off', $1),
     set_config('plan_cache_mode', 'force_generic_plan', $1))"};
 inline constexpr std::string_view for_session{"\0", 1}, for_transaction{"\1", 1};
+inline constexpr std::string_view no_time_limit{"\0\0\0\0\0\0\0\0", 8};
 
 /// Whether the server is a standby, and whether it refuses writes.
 inline constexpr statement read_role{
@@ -146,8 +156,13 @@ inline constexpr statement next_number{R"(
 
 /// Writers share a lock that a restore holds exclusively; $1 is `cluster_scope::lock`. It is taken
 /// in a statement of its own, so that the next statement's snapshot includes a finished restore.
+///
+/// The empty DELETE locks the tables under the usual `lock_timeout`. Later statements therefore
+/// wait only for rows, and for at most $2 ms.
 inline constexpr statement lock_for_write{R"(
-  SELECT pg_advisory_xact_lock_shared('coppice_stores'::regclass::int4, $1::int4))",
+  WITH tables AS (DELETE FROM coppice_records USING coppice_stores WHERE false)
+  SELECT set_config('lock_timeout', $2::int8::text, true)
+  FROM pg_advisory_xact_lock_shared('coppice_stores'::regclass::int4, $1::int4))",
                                           "lock_for_write"};
 inline constexpr statement lock_for_restore{R"(
   SELECT pg_advisory_xact_lock('coppice_stores'::regclass::int4, $1::int4))"};
@@ -284,12 +299,11 @@ inline constexpr statement wait_longer_for_locks{"SET LOCAL lock_timeout = '10s'
 /// Must precede the first SELECT: a table that is truncated or recreated after the snapshot was
 /// taken appears empty.
 inline constexpr statement pin_tables{"LOCK coppice_records, coppice_stores IN ACCESS SHARE MODE"};
-/// Replaces limits that are meant for short requests. `transaction_timeout` is new in version 17.
+/// Replaces limits that are meant for short requests.
 inline constexpr statement allow_long_transaction{R"(
   SELECT set_config('statement_timeout', '1h', true),
     set_config('idle_in_transaction_session_timeout', '10min', true),
-    CASE WHEN current_setting('transaction_timeout', true) IS NOT NULL
-      THEN set_config('transaction_timeout', '0', true) END)"};
+    set_config('tcp_user_timeout', '0', true))"};
 
 /// Counts from key $1 to before $2.
 inline constexpr statement count_records{R"(

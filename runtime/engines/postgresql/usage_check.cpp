@@ -49,7 +49,7 @@ class usage_check {
   result<void> hold_requests() {
     const auto held = server_.execute(
         {{begin_read_committed},
-         {apply_settings, {for_transaction}},
+         {apply_settings, {for_transaction, no_time_limit}},
          {allow_long_transaction},
          {limit_hold,
           {int8(snapshot_hold::max_wait.count()), int8(snapshot_hold::max_duration.count())}},

@@ -45,7 +45,7 @@ write_batch::write_batch(const cluster_scope& cluster, std::span<const change> a
 }
 
 query write_batch::as_query(std::string_view id) const {
-  query made{*statement_, {cluster_.name, id}};
+  query made{*statement_, {cluster_.name, id}, true};
   for (const array& each : arrays_) made.parameters.push_back(each.bytes());
   return made;
 }

@@ -15,7 +15,8 @@ class write_batch {
   /// The changes must repeat no key. Both arguments must outlive the batch.
   write_batch(const cluster_scope& cluster, std::span<const change> all);
 
-  /// Changes nothing unless the store has the identity `id`. The query refers to the batch.
+  /// Changes nothing unless the store has the identity `id`. The query refers to the batch,
+  /// and must follow `lock_for_write`.
   query as_query(std::string_view id) const;
   std::vector<written> outcomes(const rows& result) const;
 
