@@ -108,6 +108,7 @@ class forwarded_request final : public answer_sink {
     x->restore(asker_);
     leave();
     if (call_) call_->comes_back(x->stage, code);
+    if (is_recalled_ && is_plain_delivery()) x->stage = request_stage::waiting;
     preserve_uncertainty(*x);
     if (lost && ++losses_ == max_node_losses) {
       call_.reset();
@@ -133,14 +134,17 @@ class forwarded_request final : public answer_sink {
   const call_mark* mark() const noexcept override { return mark_; }
   bool begin_recall(const request& in_flight, const cell& group,
                     const std::shared_ptr<recalled_attempt>& left) noexcept override {
-    if (&group != ledger_->group.get() || recalls_ == max_recalls || !sends_again(in_flight))
-      return false;
+    if (&group != ledger_->group.get() || recalls_ == max_recalls) return false;
+    // A delivery that is lost with its node returns to its queue, which finds poison messages.
+    if (!sends_again(in_flight) && !is_plain_delivery()) return false;
     if (recalls_++ == 0 && twice_) first_attempt_ = left;
     is_recalled_ = true;
     return true;
   }
 
  private:
+  /// A delivery to a consumer without a store. It may be repeated, and a recall uses no attempt.
+  bool is_plain_delivery() const noexcept { return !twice_ && mark_ && mark_->delivery; }
   bool is_refused_delivery(errc code) const noexcept {
     const bool is_refusal = code == errc::limit || code == errc::parked ||
                             code == errc::restarting || code == errc::overloaded;
@@ -148,7 +152,8 @@ class forwarded_request final : public answer_sink {
   }
   /// A refusal says nothing about an earlier attempt whose outcome is unknown.
   void preserve_uncertainty(request& x) const noexcept {
-    if (x.may_have_run() || (losses_ + recalls_ == 0 && !(call_ && call_->is_uncertain()))) return;
+    const bool is_retry = losses_ > 0 || (recalls_ > 0 && !is_plain_delivery());
+    if (x.may_have_run() || (!is_retry && !(call_ && call_->is_uncertain()))) return;
     if (is_refused_delivery(x.status)) return;  // it must not use an attempt
     x.stage = request_stage::begun;
     if (x.status == errc::overloaded) x.status = errc::disconnected;
@@ -179,6 +184,10 @@ class forwarded_request final : public answer_sink {
 }  // namespace
 
 const node_type group_news::type_record{&discard, nullptr, node_kind::control};
+
+bool routed_request::is_retry() const noexcept {
+  return losses > 0 || (recalls > 0 && (call || !attempt_of(*what)));
+}
 
 void give_up(routed_request x, errc code, cause_ptr because) noexcept {
   const bool uncertain = x.is_retry() || (x.call && x.call->is_uncertain());

@@ -59,8 +59,9 @@ struct routed_request {
   std::uint32_t recalls = 0;  ///< nodes that were bypassed while it was in flight there
   std::shared_ptr<recalled_attempt> first_attempt{};  ///< on the first of those
 
-  /// It has left a node that may have executed it.
-  bool is_retry() const noexcept { return losses > 0 || recalls > 0; }
+  /// It has left a node that may have executed it. The recall of a delivery from a replica does not
+  /// count, because a refusal would then use an attempt.
+  bool is_retry() const noexcept;
 };
 
 /// Fails the request without further retries. If it may have been executed, `disconnected` replaces

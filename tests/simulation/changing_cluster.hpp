@@ -23,8 +23,8 @@ using namespace coppice;
 using namespace std::chrono_literals;
 using millis = std::chrono::milliseconds;
 
-/// The first nodes only call. The hosts follow, with the role `host`. The last node is a further
-/// host, which starts at `join`.
+/// The first nodes have the role `caller`. The hosts follow, with the role `host`. The last node is
+/// a further host, which starts at `join`.
 struct layout {
   std::uint64_t seed = 1;
   std::size_t callers = 1, hosts = 2;
@@ -117,7 +117,7 @@ class cluster_with : public Record {
     testing::simulation_options all{.seed = layout_.seed, .nodes = {}};
     for (std::size_t i = 0; i <= spare(); ++i) {
       const std::string& node = all.nodes.emplace_back("node-" + std::to_string(i));
-      if (i >= layout_.callers) all.roles[node] = {"host"};
+      all.roles[node] = {i < layout_.callers ? "caller" : "host"};
     }
     all.optional = {all.nodes.back()};
     all.network.bandwidth = layout_.bytes_per_ms;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// A queue's partitions move or stop. No node fails, so no job may be lost or run twice.
+// Where a queue's jobs run. Unless a node fails, no job may be lost or run twice.
 #include "changing_cluster.hpp"
 
 #include <coppice/runtime/queue/queue.hpp>
@@ -24,7 +24,8 @@ struct keyed_render {
 };
 
 struct job_runs {
-  std::map<int, int> begun, finished;  ///< by the job's number
+  std::map<int, int> begun{}, finished{};  ///< by the job's number
+  millis takes = 10s;  ///< of the jobs that begin from now on
 };
 
 template <class Job>
@@ -33,7 +34,7 @@ class renderer : public actor<Job> {
   explicit renderer(job_runs* runs) : runs_(*runs) {}
   task<done> on(const Job& job) {
     ++runs_.begun[job.number];
-    auto working = this->pause(10s);
+    auto working = this->pause(runs_.takes);
     co_await working;
     ++runs_.finished[job.number];
     co_return done{};
@@ -145,4 +146,47 @@ TEST_CASE("a queue stores the messages in its own mailbox before it stops") {
 
 TEST_CASE("a queue stores the messages that it gets a second before it stops") {
   check_last_jobs_survive_restart(1s);
+}
+
+TEST_CASE("deliveries are recalled from a consumer that loses power, without using an attempt") {
+  job_runs runs{.takes = 20ms};
+  const auto build = [&runs](children& top, std::size_t) {
+    const ref<keyed_render> pool = top.replicas<renderer<keyed_render>>(
+        {.id = "renderers", .role = "host", .replicas = 4, .max_in_flight = 1}, &runs);
+    return top.queue(queue_options{.id = "jobs", .role = "caller", .retry = {.max_attempts = 1}},
+                     pool);
+  };
+  cluster_with<ref<keyed_render>> c{{.hosts = 3}, build};
+  c.start();
+  int sent = 0;
+  c.repeat(5ms, [&] { c.begin(0, keyed_render{sent++}); });
+  c.run.advance(500ms);
+
+  c.run.end(1, testing::crash::powered_off);
+  c.run.advance(200ms);
+  c.end_load();
+  c.run.advance(1s);
+
+  CHECK(std::ssize(runs.finished) == sent);
+}
+
+TEST_CASE("a recalled delivery that finds no free replica returns to its queue") {
+  job_runs runs{.takes = 11min};  // a delivery waits for ten minutes
+  const auto build = [&runs](children& top, std::size_t) {
+    const ref<render> pool = top.replicas<renderer<render>>(
+        {.id = "renderers", .role = "host", .replicas = 1, .max_in_flight = 1}, &runs);
+    return top.queue(queue_options{.id = "jobs", .role = "caller", .retry = {.max_attempts = 1}},
+                     pool);
+  };
+  cluster_with<ref<render>> c{{.hosts = 2}, build};
+  c.start();
+  for (int i = 0; i < 2; ++i) REQUIRE(c.ask(0, render{i}));
+  c.run.advance(1s);
+  REQUIRE(runs.begun.size() == 2);
+  runs.takes = 20ms;
+
+  c.run.end(1, testing::crash::powered_off);
+  c.run.advance(11min + 5s);
+
+  CHECK(runs.finished.size() == 2);
 }
