@@ -404,27 +404,20 @@ bool keyed_group::serves(const std::string& key) {
 
 /// Starts or wakes the always-on actors that this node serves.
 void keyed_group::start_always_on() {
-  at_home_.clear();
-  for (std::uint32_t i = 0; i < limits_.always; ++i)
-    if (start_if_served(std::to_string(i))) at_home_.push_back(i);
+  for (std::uint32_t i = 0; i < limits_.always; ++i) start_if_served(std::to_string(i));
 }
 
-bool keyed_group::start_if_served(std::string key) {
-  if (!serves(key)) return false;
+void keyed_group::start_if_served(std::string key) {
+  if (!serves(key)) return;
   const bool runs = all_.contains(key);
   const entry* const e = find_or_make(std::move(key));
   if (runs && e && !e->leaving) wake_(*e->actor);
-  return true;
 }
 
 std::string keyed_group::any_key(const call_mark* mark) {
   if (mark && !mark->lane.empty()) return std::to_string(route_hash(mark->lane) % limits_.always);
-  constexpr std::uint32_t in_a_row = 200;  // consecutive events for one actor share a commit
-  const std::uint32_t turn = turn_++ / in_a_row;
-  // Hosts that cannot reach each other would otherwise contest the same actor.
-  const std::uint64_t offset = router_ ? route_hash(context_of(*cell_).node) : 0;
   const std::uint32_t preferred =
-      at_home_.empty() ? turn % limits_.always : at_home_[(offset + turn) % at_home_.size()];
+      router_ ? router_->choose_partition() : turn_++ / messages_in_a_row % limits_.always;
   for (std::uint32_t i = 0; has_shards_ && i < limits_.always; ++i)
     if (std::string key = std::to_string((preferred + i) % limits_.always); !is_stalled(key))
       return key;

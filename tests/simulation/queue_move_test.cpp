@@ -148,6 +148,27 @@ TEST_CASE("a queue stores the messages that it gets a second before it stops") {
   check_last_jobs_survive_restart(1s);
 }
 
+TEST_CASE("one producer's jobs without a key use the permits of all nodes") {
+  for (const auto& [jobs, asks] : {std::pair{120, false}, {120, true}, {720, true}}) {
+    INFO(jobs, " jobs, as requests: ", asks);
+    job_runs runs;
+    const auto build = [&runs](children& top, std::size_t) {
+      const ref<render> pool = top.replicas<renderer<render>>(
+          {.id = "renderers", .replicas = 20, .max_in_flight = 1}, &runs);
+      return top.queue(queue_options{.id = "jobs", .max_in_flight = 20}, pool);
+    };
+    cluster_with<ref<render>> c{{.callers = 0, .hosts = 6}, build};
+    c.start();
+
+    for (int i = 0; i < jobs; ++i)
+      if (asks) c.begin(0, render{i});
+      else c.send(0, render{i});
+    c.run.advance(jobs / (6 * 20) * runs.takes + 2s);
+
+    CHECK(std::ssize(runs.finished) == jobs);
+  }
+}
+
 TEST_CASE("deliveries are recalled from a consumer that loses power, without using an attempt") {
   job_runs runs{.takes = 20ms};
   const auto build = [&runs](children& top, std::size_t) {

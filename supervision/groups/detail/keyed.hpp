@@ -149,7 +149,7 @@ class keyed_group : public supervisor {
   dispatch_result take(request_node<stored_message>* x);
   /// Whether the key's actor runs on this node, or would.
   bool serves(const std::string& key);
-  /// Picks a key for an event that any always-on actor can handle, preferring local actors. A
+  /// Picks a key for an event that any always-on actor can handle. The hosts take turns. A
   /// delivery from another queue always gets the same key, whose actor can then deduplicate it.
   /// Other events avoid the actors on a stalled shard.
   std::string any_key(const call_mark* mark);
@@ -207,7 +207,7 @@ class keyed_group : public supervisor {
   /// `only_events`: the router itself keeps track of the requests.
   bool is_busy(const std::string& key, bool only_events) const;
   void start_always_on();
-  bool start_if_served(std::string key);
+  void start_if_served(std::string key);
   void send_reopen(std::string key);
   void leave(entry& e);
   void on_left(entry& e, leftover* left);
@@ -238,7 +238,6 @@ class keyed_group : public supervisor {
   std::list<entry*> by_age_;  ///< the longest idle first
   std::vector<entry*> by_index_;
   entry* made_ = nullptr;  ///< the entry whose actor is being created
-  std::vector<std::uint32_t> at_home_;  ///< the keys of the local always-on actors
   std::uint32_t turn_ = 0;
   std::list<std::string> stalled_;  ///< keys that were activated while their shard was stalled
   std::atomic<bool> is_reclaim_posted_{false};
