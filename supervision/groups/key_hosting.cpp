@@ -80,10 +80,7 @@ void keyed_group::router::note_forwarded(const std::string& key) {
   if (group_.limits_.alone) {
     if (rules().state().claim != singleton_claim::none) return;
     moves_.add_unlisted(key, now() + (leaving_ ? 0 : spare_singleton_ms));
-  } else if (rules().own_keys().is_sealed() && rules().is_foreign(key, now()) &&
-             (group_.limits_.always == 0 || !moves_.contains(key))) {
-    // A partition stays until the next scan.
-    if (group_.limits_.always > 0 && !leaving_) return;
+  } else if (rules().own_keys().is_sealed() && rules().is_foreign(key, now())) {
     moves_.add_unlisted(key, now() + (leaving_ ? 0 : passivation_delay));
   }
   if (moves_.contains(key) && review_at_ == 0) review_soon();

@@ -53,7 +53,7 @@ void keyed_group::key_moves::add_unlisted(const std::string& key, tick from) {
   move& m = add(key).second;
   if (m.is_listed) return;
   m.from = from;
-  if (group_.limits_.always > 0) m.due = std::max<tick>(from, 1);
+  if (group_.limits_.alone) m.due = std::max<tick>(from, 1);
 }
 
 void keyed_group::key_moves::on_duplicate(const std::string& key) {

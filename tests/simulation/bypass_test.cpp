@@ -24,6 +24,15 @@ void check_waits(busy_cluster& c, std::optional<std::size_t> except, millis requ
 /// The node of the durable singleton, which also has a share of everything else.
 std::size_t victim_of(busy_cluster& c) { return c.groups.host_of(durable_singleton); }
 
+std::uint32_t partitions_on(busy_cluster& c, std::size_t node) {
+  std::uint32_t count = 0;
+  c.run.run_on(node, [&](testing::simulated_node& n) {
+    const auto group = detail_ref::make<detail::group_ref>(detail_ref::get(c.queues[node]));
+    count = n.run().ask(group, detail::get_group_state{}).value().running;
+  });
+  return count;
+}
+
 }  // namespace
 
 TEST_CASE("callers wait at most 10 ms for a killed node, and consumers 100 ms") {
@@ -38,14 +47,7 @@ TEST_CASE("callers wait at most 10 ms for a killed node, and consumers 100 ms") 
 
 TEST_CASE("a lost node's partitions start without waiting for a request") {
   busy_cluster c{{.targets = {}, .store_latency = 0ms}};
-  const auto running = [&c](std::size_t node) {
-    std::uint32_t count = 0;
-    c.run.run_on(node, [&](testing::simulated_node& n) {
-      const auto group = detail_ref::make<detail::group_ref>(detail_ref::get(c.queues[node]));
-      count = n.run().ask(group, detail::get_group_state{}).value().running;
-    });
-    return count;
-  };
+  const auto running = [&c](std::size_t node) { return partitions_on(c, node); };
   const std::uint32_t all = running(1) + running(2) + running(3);
   REQUIRE(running(1) > 0);
   c.run.end(1, testing::crash::killed);
@@ -144,6 +146,50 @@ TEST_CASE("both owners of a busy partition progress") {
   };
   for (std::uint64_t seed = 1; seed <= 8; ++seed) CHECK(longest_wait(true, seed) <= 1500ms);
   CHECK(longest_wait(false, 1) > 3s);
+}
+
+TEST_CASE("a broken link stalls no queue, also on five hosts and with a slower store") {
+  for (const auto& [hosts, latency] : {std::pair{3u, 2ms}, {5u, 2ms}, {3u, 10ms}, {5u, 10ms}}) {
+    INFO(hosts, " hosts, ", latency.count(), " ms");
+    busy_cluster c{
+        {.nodes = 1 + hosts, .targets = {to_queue}, .keys = 1'000, .store_latency = latency}};
+    const auto requests = [&c] {
+      std::uint64_t sum = 0;
+      for (std::size_t i = 0; i < c.run.size(); ++i) sum += c.run[i].cluster().traffic().asks_sent;
+      return sum;
+    };
+    const std::uint64_t before = requests();
+
+    c.groups.cut(1, 2);
+    c.run.advance(5s);
+
+    CHECK(c.longest_wait(to_queue).count() <= 3'000);
+    CHECK(c.longest_wait(to_consumer).count() <= 3'000);
+    CHECK(c.failures(to_queue) == 0);
+    CHECK(requests() - before <= c.calls.size() / 2);  // each message has two calls
+  }
+}
+
+TEST_CASE("a substitute partition stays while it is used, and leaves afterwards") {
+  busy_cluster c{{.targets = {to_queue}, .keys = 1}};
+  const auto running = [&c] {
+    return partitions_on(c, 1) + partitions_on(c, 2) + partitions_on(c, 3);
+  };
+  for (std::size_t owner = 1; running() == detail::queue_lanes; ++owner) {
+    REQUIRE(owner < c.run.size());
+    c.run.mend();
+    c.groups.cut(0, owner);
+    c.run.advance(1500ms);
+  }
+
+  for (int i = 0; i < 1'000; ++i) {
+    c.run.advance(3ms);
+    REQUIRE(running() == detail::queue_lanes + 1);
+  }
+  c.is_on = false;
+  c.run.advance(1500ms);
+
+  CHECK(running() == detail::queue_lanes);
 }
 
 TEST_CASE("an owner delivers what another node has enqueued in its partition") {
