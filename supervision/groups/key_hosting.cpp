@@ -96,23 +96,13 @@ bool keyed_group::router::runs(const std::string& key) {
 
 /// `max_in_flight` applies to each node, so each host gets the same share of a backlog.
 std::uint32_t keyed_group::router::choose_partition() {
-  has_chosen_partition_ = true;
-  const std::uint32_t turn = keyless_sent_;
+  const std::uint32_t turn = keyless_sent_++;
   const std::size_t hosts = partitions_by_host_.size();
   if (hosts == 0) return turn / messages_in_a_row % group_.limits_.always;
   // Nodes that cannot reach each other would otherwise contest the same partition.
   const std::uint64_t offset = route_hash(context_.node);
   const std::vector<std::uint32_t>& keys = partitions_by_host_[(offset + turn) % hosts];
   return keys[(offset + turn / hosts / messages_in_a_row) % keys.size()];
-}
-
-std::optional<std::string> keyed_group::router::own_partition(std::uint32_t turn) const {
-  for (std::size_t i = 0; i < own_partitions_.size(); ++i) {
-    const std::size_t place = (turn / messages_in_a_row + i) % own_partitions_.size();
-    if (std::string key = std::to_string(own_partitions_[place]); !group_.is_stalled(key))
-      return key;
-  }
-  return std::nullopt;
 }
 
 // ---- changes of the placement -------------------------------------------------------------------
@@ -205,12 +195,10 @@ void keyed_group::router::review_keys(bool is_scan_due) {
 /// Also for a singleton, whose one partition its own review has started.
 void keyed_group::router::review_partitions(bool is_scan_due) {
   std::map<std::uint32_t, std::vector<std::uint32_t>> by_host;
-  own_partitions_.clear();
   for (std::uint32_t i = 0; i < group_.limits_.always; ++i) {
     std::string key = std::to_string(i);
     if (const auto host = rules().owner_of(key, now())) by_host[*host].push_back(i);
     if (!serves(key) || moves_.contains(key)) continue;
-    own_partitions_.push_back(i);
     if (!group_.limits_.alone && knew_hosts_ && !group_.all_.contains(key))
       group_.start_if_served(std::move(key));
   }

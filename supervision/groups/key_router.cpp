@@ -80,8 +80,6 @@ void keyed_group::router::refuse(request* x, errc code, std::string why) const {
 
 void keyed_group::router::take(std::string&& key, node* x, forwarding how) {
   const bool sent_on = how != forwarding::none;
-  const bool is_keyless = std::exchange(has_chosen_partition_, false);
-  if (is_keyless && !sent_on) ++keyless_sent_;
   const bool asks = x->type->kind == node_kind::request;
   if (asks && wrong_store_)
     return refuse(static_cast<request*>(x), errc::unreachable,
@@ -92,10 +90,7 @@ void keyed_group::router::take(std::string&& key, node* x, forwarding how) {
     if (asks) return refuse(static_cast<request*>(x), errc::unreachable, held_back_refusal);
     return discard(x, dead_letter_reason::stopped, *group_.cell_);
   }
-  // A one-way message does not name the partition that its sender has chosen, only this host.
-  if (sent_on && is_keyless && !asks)
-    take_event(own_partition(keyless_received_++).value_or(key), x, how == forwarding::held);
-  else if (sent_on) accept(std::move(key), x, how == forwarding::held);
+  if (sent_on) accept(std::move(key), x, how == forwarding::held);
   else if (asks) take_request(std::move(key), static_cast<request*>(x));
   else take_event(std::move(key), x, false);
 }

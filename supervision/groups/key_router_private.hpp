@@ -60,7 +60,7 @@ class keyed_group::router final : placement_shell::owner {
   void update_nodes(group_peers&& elsewhere);
   /// Whether the key's always-on actor runs on this node.
   bool serves(const std::string& key) { return rules().serves(key, now()); }
-  /// For the message that `take` gets next, which any partition can handle.
+  /// For a message that any partition can handle.
   std::uint32_t choose_partition();
   bool accepts_transfer(const std::string& key);
   /// Makes sure that an actor ends which a node with another view has used here.
@@ -136,7 +136,6 @@ class keyed_group::router final : placement_shell::owner {
   void on_duplicate(const std::string& key) override { moves_.on_duplicate(key); }
   void accept(std::string&& key, node* x, bool was_held);
   bool accepts(const std::string& key, bool is_request);
-  std::optional<std::string> own_partition(std::uint32_t turn) const;
   void report_start(singleton_progress::outcome start);
   void review();
   void review_singleton();
@@ -155,11 +154,9 @@ class keyed_group::router final : placement_shell::owner {
   const std::shared_ptr<pending_asks_by_key> pending_;
   placement_shell placed_;
   key_moves moves_{group_, placed_};
-  /// The partitions of each owner, and those that this node serves, at the last review.
+  /// The partitions of each owner at the last review.
   std::vector<std::vector<std::uint32_t>> partitions_by_host_;
-  std::vector<std::uint32_t> own_partitions_;
-  std::uint32_t keyless_sent_ = 0, keyless_received_ = 0;
-  bool has_chosen_partition_ = false;  ///< from `choose_partition` to `take`
+  std::uint32_t keyless_sent_ = 0;
   singleton_progress singleton_;
   start_failures failures_;
   tick proven_at_ = 0;  ///< when the singleton's start has lasted; zero: there is none to prove

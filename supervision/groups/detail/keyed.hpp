@@ -204,7 +204,6 @@ class keyed_group : public supervisor {
   void reclaim_memory();
   void on_alarm();
   void set_alarm();
-  /// `only_events`: the router itself keeps track of the requests.
   bool is_busy(const std::string& key) const;
   void start_always_on();
   void start_if_served(std::string key);
