@@ -30,6 +30,7 @@ std::optional<error> prepare_delegation(const cell& from, const cell* to, reques
   x.until = handler_deadline(original) - (original.remote ? 2 : 0);
   x.held = original.held;
   x.delegated = true;
+  x.for_delivery = original.for_delivery;
   x.seq = original.delegated ? original.seq + 1 : 1;
   const auto refuse = [&from](errc code, std::string why) {
     return error{code, std::move(why), from.path()};

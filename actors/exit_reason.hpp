@@ -6,6 +6,10 @@
 /// Why an incarnation ended. OTP's reasons under their own names, and the chain of causes.
 namespace coppice {
 
+namespace detail {
+struct delivery_crash;
+}
+
 class exit_reason {
  public:
   /// The numbers travel between nodes: none ever changes, and a new kind stands at the end.
@@ -51,8 +55,18 @@ class exit_reason {
   std::string text() const;
 
  private:
+  friend detail::delivery_crash;
+
   kind kind_ = kind::normal;
+  bool is_in_delivery_ = false;
   cause_ptr why_;
+};
+
+/// Marks a crash that a queue's delivery has caused. The queue counts an attempt and delays the
+/// message, so a supervisor does not count the crash a second time. The mark stays on its node.
+struct detail::delivery_crash {
+  static void mark(exit_reason& why) noexcept { why.is_in_delivery_ = true; }
+  static bool is(const exit_reason& why) noexcept { return why.is_in_delivery_; }
 };
 
 /// The kind's name as it stands in logs and snapshots, e.g. `start_failed`.

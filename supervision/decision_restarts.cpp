@@ -128,12 +128,15 @@ void decision::verdict_on(child_index child, const exit_reason& reason, time now
 }
 
 /// Counts the failure of a child that ended or could not start and needs a restart. The child is
-/// restarted immediately or after a backoff, unless the failure exceeds a limit.
+/// restarted immediately or after a backoff, unless the failure exceeds a limit. A crash in a
+/// queue's delivery counts only against its message.
 void decision::recover(child_index child, const exit_reason& reason, time now, actions& out) {
   record& r = children_[child];
   const bool pauses = backs_off(r);
   // A parked child may keep failing indefinitely, so other children's failures matter more.
   if (!pauses || !row_of(r).parked) remember(child, reason);
+  if (detail::delivery_crash::is(reason) && r.started_at != never)
+    return start_again(child, now, out);
   if (pauses && spec_.backoff_only_for_starts && r.started_at != never && row_of(r).has_served) {
     end_row(r);
     return start_again(child, now, out);

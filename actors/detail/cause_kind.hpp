@@ -16,6 +16,7 @@ namespace coppice::detail {
 enum class cause_kind : std::uint8_t {
   none = 0,
   unhandled_error = 128,  ///< the start of a range; see `kind_of_unhandled`
+  other_delivery_crashed = 245,  ///< and has interrupted the handler of this one
   long_chain = 246,  ///< of asks; the cause of a `lasting_limit::service`
   unreadable_event = 247,  ///< the receiver's build cannot decode it
   reused_key = 248,  ///< an invalid request, whose idempotency key was used for other content
@@ -30,7 +31,7 @@ constexpr cause_kind kind_of_unhandled(errc code) noexcept {
   return static_cast<cause_kind>(static_cast<int>(cause_kind::unhandled_error) +
                                  static_cast<int>(code));
 }
-static_assert(kind_of_unhandled(last_errc) < cause_kind::long_chain);
+static_assert(kind_of_unhandled(last_errc) < cause_kind::other_delivery_crashed);
 
 inline cause_ptr cause_of_kind(cause_kind kind, std::string what, std::string where = {},
                                std::uint32_t incarnation = 0, cause_ptr because = nullptr) {

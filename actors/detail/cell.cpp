@@ -609,7 +609,10 @@ bool cell::begin_request(request& r) noexcept {
     }
     deadline = a->deadline();
     last_delivery = {home_, number(), handled() + 1};
+    r.for_delivery = true;
   }
+  if (r.for_delivery) [[unlikely]]
+    last_work_for_delivery = {home_, number(), handled() + 1};
   if (this_worker.mark) this_worker.mark->set_deadline(deadline, handled() + 1);
   r.stage = request_stage::begun;
   return true;
@@ -703,10 +706,12 @@ void cell::time_turn(traced_node& x) {
       outcome = type_->dispatch(object_, x, *this);
     }
   } catch (const std::exception& e) {  // a rethrow to look at it would cost as much as the throw
-    crash(reason_of(e), event, last_delivery.is_running_in(*this));
+    crash(blame_delivery(reason_of(e), works_for_delivery()), event,
+          last_delivery.is_running_in(*this));
     return;
   } catch (...) {
-    crash(reason_of(caught()), event, last_delivery.is_running_in(*this));
+    crash(blame_delivery(reason_of(caught()), works_for_delivery()), event,
+          last_delivery.is_running_in(*this));
     return;
   }
   in_hand_ = nullptr;

@@ -135,6 +135,7 @@ struct waiting {
   tick until = 0;  ///< zero: no deadline; only for what the runtime itself completes
   std::uint32_t seq = 0;  ///< zero: a pause, nobody answers
   bool complete = false;
+  bool for_delivery = false;  ///< as in the request whose reply it awaits
   request* answer = nullptr;  ///< owned; null after the deadline
   frame* waiter = nullptr;
   trace_span* span = nullptr;  ///< current during `resume`; kept alive by the continuation
@@ -520,6 +521,10 @@ class cell {
   bool run_and_account(std::uint32_t budget, slice_work& work);
   bool begin_request(request& r) noexcept;
   bool runs_delivery() const noexcept;
+  /// Whether the running code of the application handles a request that is `for_delivery`.
+  bool works_for_delivery() const noexcept;
+  /// `why`, with the mark of a `delivery_crash` if `is_for_delivery`.
+  exit_reason blame_delivery(exit_reason why, bool is_for_delivery) noexcept;
 
   // Cycles of asks: cell_cycles.cpp.
   cause_ptr cycle_with(const cell& to, const event_type& event, bool* may_be_cycle) const;

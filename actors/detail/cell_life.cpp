@@ -9,6 +9,7 @@
 
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/detail/attempt.hpp>
+#include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/construction.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/gap_listener.hpp>
@@ -141,6 +142,17 @@ void cell::run_stopping() noexcept {
     return;
   }
   if (!turns_ && state() == cell_state::stopping) finish_incarnation(why);
+}
+
+/// The deliveries in the other turns are only interrupted. `settle` recognises them by the flag
+/// that they lose here.
+exit_reason cell::blame_delivery(exit_reason why, bool is_for_delivery) noexcept {
+  if (!is_for_delivery) return why;
+  delivery_crash::mark(why);
+  for (const turn* t = turns_; t; t = t->next)
+    if (t != turn_ && has_attempt(t->envelope))
+      static_cast<request*>(t->envelope)->for_delivery = false;
+  return why;
 }
 
 void cell::crash(exit_reason why, const event_type* in_hand, bool is_in_delivery) noexcept {
@@ -279,13 +291,16 @@ bool cell::runs_delivery() const noexcept {
 void cell::settle(node* x, const exit_reason& why) noexcept {
   if (is_tracked() && x->type->counted()) tracker_of(*this).note_loss();
   if (x->type->kind == node_kind::request) {
+    auto* const asked = static_cast<request*>(x);
     // A delivery that an orderly stop interrupts has not failed, and uses no attempt.
-    const bool interrupted = stop_wanted_ && why.what() == exit_reason::kind::killed &&
-                             attempt_of(*static_cast<request*>(x));
+    const bool interrupted =
+        stop_wanted_ && why.what() == exit_reason::kind::killed && attempt_of(*asked);
+    const bool is_innocent = delivery_crash::is(why) && attempt_of(*asked) && !asked->for_delivery;
     answer_failed(
-        static_cast<request*>(x), interrupted ? errc::later : errc::crashed,
-        make_cause("the actor ended while handling the event: " + std::string{name(why.what())},
-                   path(), incarnation(), why.why()));
+        asked, interrupted ? errc::later : errc::crashed,
+        cause_of_kind(is_innocent ? cause_kind::other_delivery_crashed : cause_kind::none,
+                      "the actor ended while handling the event: " + std::string{name(why.what())},
+                      path(), incarnation(), why.why()));
     return;
   }
   if (is_tailed()) diagnostics().tails.end_notice(x, name(errc::crashed));

@@ -243,6 +243,14 @@ struct begun_delivery {
   }
 };
 inline thread_local constinit begun_delivery last_delivery{};
+/// The same for any request that is `for_delivery`, and for its continuations.
+inline thread_local constinit begun_delivery last_work_for_delivery{};
+
+inline bool cell::works_for_delivery() const noexcept {
+  if (!turn_) return last_work_for_delivery.is_running_in(*this) && is_of_application_;
+  const request* const r = request_of(turn_);
+  return r && r->for_delivery && is_of_application_;
+}
 
 /// Offers each waiting message to `take`, which returns whether it owns the message from now on.
 /// It also gets the message's arrival, if that was timed, and the number of messages that stay

@@ -27,7 +27,7 @@ void refuse_screened(const cell& receiver, node* x, const error& why) noexcept {
   }
   auto* const asked = static_cast<request*>(x);
   if (asked->stage == request_stage::begun) asked->stage = request_stage::waiting;
-  last_delivery = {};
+  last_delivery = last_work_for_delivery = {};
   asked->note_error(why);
   answer_failed(asked, why.code(), why.why());
 }

@@ -39,6 +39,7 @@ void move_wait(waiting& from, waiting& to) noexcept {
   to.here = from.here;
   to.until = from.until;
   to.seq = from.seq;
+  to.for_delivery = from.for_delivery;
   to.next = from.next;
   to.previous = from.previous;
   *to.previous = &to;
@@ -200,12 +201,14 @@ inline void cell::run_frames(turn& t) {
       t.leaf = t.ready = f->parent;
       continue;
     }
-    turn_ = nullptr;
     if (f->failure) {
-      crash(reason_of(f->failure), t.envelope ? t.envelope->type->event : nullptr,
+      exit_reason why = blame_delivery(reason_of(f->failure), works_for_delivery());
+      turn_ = nullptr;
+      crash(std::move(why), t.envelope ? t.envelope->type->event : nullptr,
             has_attempt(t.envelope));
       return;
     }
+    turn_ = nullptr;
     if (t.finish) t.finish(t);
     const turn_kind kind = t.kind;
     end_turn(t);
@@ -357,6 +360,7 @@ request* cell::prepare_ask(cell* to, request* x, waiting& w, std::int64_t ms, bo
   w.seq = x->seq = seq_;
   x->until = until;
   x->from(this);
+  x->for_delivery = w.for_delivery = works_for_delivery();
   const bool room_left = waits() < home().pending_asks;
   expect(w, until);
   if (!to) {
@@ -440,10 +444,12 @@ void cell::complete(waiting& w) {
 
 [[gnu::noinline]] void cell::run_continuation(waiting& w) {
   const trace_scope scope{w.span};
+  const bool for_delivery = w.for_delivery;
+  last_work_for_delivery = {for_delivery ? home_ : nullptr, number(), handled()};
   try {
     w.resume(w);
   } catch (...) {
-    crash(reason_of(caught()));
+    crash(blame_delivery(reason_of(caught()), for_delivery));
   }
   if (stop_wanted_) stop_if_idle();
 }

@@ -339,6 +339,8 @@ struct request : traced_node {
   request_stage stage = request_stage::waiting;
   bool remote : 1 = false;  ///< an actor of another node asks
   bool delegated : 1 = false;
+  /// It is a queue's delivery, or the handler of one has sent it from this node.
+  bool for_delivery : 1 = false;
   request_stage delegated_stage : 3 = request_stage::begun;  ///< see `final_stage`
 
  protected:

@@ -13,7 +13,7 @@ namespace travel {
 /// Adds the service's actors to `top`, and returns their routes. `provider` is a URL.
 inline http::routes build(coppice::children& top, const coppice::ref<http::fetch>& web,
                           const std::string& provider) {
-  const auto cashiers = top.add<cashier>({.id = "cashier", .backoff = {}}, web, provider);
+  const auto cashiers = top.add<cashier>("cashier", web, provider);
   const coppice::retry_options briefly{.initial_delay = 500ms, .max_delay = 2s, .max_attempts = 4};
   const auto charges =
       top.activity<charge>({.id = "charges", .retry = briefly, .time_to_live = 1min}, cashiers);

@@ -51,7 +51,6 @@ delivery_limiter::delivery_limiter(cell& group, const queue_options& how, cell_p
       event(what),
       event_schema(fields),
       incarnation(new_owner_id(group.home())),
-      extra_retries(queue_registry::of(group.home()).extra_retries),
       awaits_build_check(queue_registry::of(group.home()).awaits_build_check),
       source(std::move(rows)),
       waiting(series(group, how, metric_kind::gauge, "coppice_queue_waiting",

@@ -13,9 +13,6 @@ void failed_messages::record(std::uint64_t number, const retry_record& stored, t
     e.failing_since = since;
     by_age_.emplace(since, number);
   }
-  e.has_crashed = std::ranges::any_of(stored.causes, [](const queue_cause& cause) {
-    return static_cast<errc>(cause.code) == errc::crashed;
-  });
   e.builds = stored.builds;
   e.kills_process = stored.kills_process;
   cancel_request(number);
@@ -59,10 +56,10 @@ std::optional<failed_messages::request> failed_messages::next_requested() const 
   return std::nullopt;
 }
 
-void failed_messages::begin_extra(std::uint64_t number, extra_retry_pace::retry how) {
-  cancel_request(number);
-  entry& e = all_.at(number);
-  e.extra = how;
+void failed_messages::begin_extra(request which) {
+  cancel_request(which.number);
+  entry& e = all_.at(which.number);
+  e.is_for_operator = which.is_for_operator;
   e.extra_deliveries = max_extra_deliveries;
 }
 
@@ -72,7 +69,6 @@ bool failed_messages::is_extra(std::uint64_t number) const {
 }
 
 bool failed_messages::continue_extra(std::uint64_t number, errc code, bool begun) {
-  all_.at(number).extra.is_trial = false;
   std::uint8_t& left = all_.at(number).extra_deliveries;
   if (!begun && is_consumer_unavailable(code)) --left;
   else left = 0;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <coppice/actors/detail/wheel.hpp>
-#include <coppice/runtime/queue/detail/extra_retry_pace.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
 
 #include <cstdint>
@@ -26,8 +25,7 @@ class failed_messages {
     std::optional<tick> failing_since{};
     std::uint64_t builds = 0;  ///< as in `retry_record`
     bool kills_process = false;  ///< likewise
-    bool has_crashed = false;  ///< its handler has thrown
-    extra_retry_pace::retry extra{};  ///< the latest one
+    bool is_for_operator = false;  ///< its latest extra retry
     std::uint8_t extra_deliveries = 0;  ///< that are left; 0: its next delivery is a regular one
   };
 
@@ -52,7 +50,7 @@ class failed_messages {
   /// The oldest message whose extra retry is requested and has not begun. Operators go first.
   std::optional<request> next_requested() const;
 
-  void begin_extra(std::uint64_t number, extra_retry_pace::retry how);
+  void begin_extra(request which);
   bool is_extra(std::uint64_t number) const;
   /// A delivery of an extra retry has failed. Returns whether another one follows. `begun`: a
   /// handler may have run.

@@ -55,7 +55,6 @@ struct partition::pending_delivery : waiting {
   block_log::taken what;
   retry_record past;
   std::uint64_t builds = 0;  ///< the `serving_builds::id` at its start
-  std::uint64_t crashes = 0;  ///< for an extra retry, the node's `failure_type::crash` at its start
   std::int64_t early_by = 0;  ///< see `reminder_timing`
   attempt_timer timer;
   partition_policy::routing route;

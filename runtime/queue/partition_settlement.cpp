@@ -102,9 +102,11 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   if (!begun && p.is_activity() &&
       (code == errc::unknown_event || find_cause(cause_kind::unreadable_event, why)))
     return reject(p, std::move(text));  // the worker's node runs another build
-  // The handler has passed on the refusal of its own request, for which the message is not to
-  // blame.
-  if (begun && limiter_->spec.retry.max_attempts > 1 && find_cause(cause_kind::low_memory, why))
+  // The message is not to blame if the handler has passed on the refusal of its own request, or
+  // if the crash of another handler has interrupted it.
+  if (begun && limiter_->spec.retry.max_attempts > 1 &&
+      (find_cause(cause_kind::low_memory, why) ||
+       find_cause(cause_kind::other_delivery_crashed, why)))
     code = errc::later;
   if (begun && shard_watch_ && shard_watch_->explains(p, code, why)) code = errc::later;
   const bool killed_nodes =

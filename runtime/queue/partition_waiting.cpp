@@ -94,27 +94,16 @@ void partition::pace_extra_retries(tick now) {
       failed_->cancel_request(number);
       continue;
     }
-    extra_retry_pace::retry how{.is_for_operator = next->is_for_operator,
-                                .has_shared_consumer = !policy_->has_many_receivers(),
-                                .has_crashed = failed_->all().at(number).has_crashed};
-    if (!limiter_->extra_retries.try_begin(limiter_->spec.id, how, now))
+    if (!limiter_->extra_retries.try_begin(next->is_for_operator, now))
       return wake_at(now + extra_retry_pace::interval_ms);
-    failed_->begin_extra(number, how);
+    failed_->begin_extra(*next);
     schedule_.end_delay(number, now);
   }
 }
 
 void partition::end_extra_delivery(const pending_delivery& p, errc code, bool begun) {
-  using outcome = extra_retry_pace::outcome;
-  const extra_retry_pace::retry& which = failed_->all().at(p.number).extra;
-  // The handler may have asked an actor that has thrown.
-  const bool has_other_crashed = here_.home().failures->count(failure_type::crash) != p.crashes;
-  outcome how = outcome::failed;
-  if (code == errc{}) how = outcome::handled;
-  else if (!begun && code != errc::later) how = outcome::not_delivered;
-  else if (has_other_crashed || (code == errc::crashed && which.has_shared_consumer))
-    how = outcome::crashed;
-  limiter_->extra_retries.on_ended(limiter_->spec.id, which, how, here_.now());
+  if (failed_->all().at(p.number).is_for_operator && (begun || code == errc::later))
+    limiter_->extra_retries.on_answered(code == errc{}, here_.now());
 }
 
 void partition::fail_extra_retry(pending_delivery& p, retry_decision how, bool begun,

@@ -86,6 +86,7 @@ void guard::dispatcher::ask(guarded_ask& x) {
   request* const copy = prepare(x, event);
   if (!copy) return;  // its reply is already on the way
   copy->held = x.what->held;
+  copy->for_delivery = x.what->for_delivery;
   copy->chain = copy->held ? x.what->chain : nullptr;
   if (copy->chain) copy->chain->references.fetch_add(1, std::memory_order_relaxed);
   to_->ask(copy);

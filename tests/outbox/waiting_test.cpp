@@ -328,7 +328,7 @@ TEST_CASE("an operator's retry goes before those of a new build") {
         top.queue<note>({.id = "jobs", .retry = hourly}, top.add<plain_consumer>("consumer", &s));
   };
   s.start();
-  for (const std::string& key : numbered(100)) s.enqueue(key, "bad");
+  for (const std::string& key : numbered(500)) s.enqueue(key, "bad");
   s.enqueue("urgent", "urgent");
   s.run.advance(1s);
   s.failure = &throw_boom;
@@ -337,21 +337,17 @@ TEST_CASE("an operator's retry goes before those of a new build") {
   s.run.advance(3s);
 
   CHECK(s.retry_now({"jobs", "urgent"}) == 1);
-  const std::int64_t next_attempt = s.only({"jobs", "urgent"}).next_attempt;
-  CHECK(next_attempt <= s.wall_ms());
-  s.run.advance(5s);
   CHECK(s.runs["urgent"] == 2);
+  CHECK(s.runs["bad"] < 500 + 250);
 }
 
 TEST_CASE("an operator's retries speed up while they succeed") {
   detail::extra_retry_pace pace;
-  detail::extra_retry_pace::retry next{.is_for_operator = true, .has_shared_consumer = true};
   for (const int expected : {1, 2, 4, 8}) {
-    std::vector<detail::extra_retry_pace::retry> begun;
-    while (pace.try_begin("jobs", next, 1)) begun.push_back(next);
-    CHECK(begun.size() == expected);
-    for (const auto& each : begun)
-      pace.on_ended("jobs", each, detail::extra_retry_pace::outcome::handled, 1);
+    int begun = 0;
+    while (pace.try_begin(true, 1)) ++begun;
+    CHECK(begun == expected);
+    for (; begun > 0; --begun) pace.on_answered(true, 1);
   }
 }
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Events that wait in a safe place: `children::queue`.
-#include "durable_stage.hpp"
+#include "queue_stage.hpp"
 
+#include <coppice/actors/delegate.hpp>
 #include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/queue.hpp>
@@ -440,4 +441,166 @@ TEST_CASE("a queue that has messages and handles none is stalled, unless it is p
   SUBCASE("the consumer recovers") { w.today.next.clear(); }
   w.run.advance(2min);
   CHECK_FALSE(is_stalled());
+}
+
+// ---- crashes in deliveries ----------------------------------------------------------------------
+
+namespace {
+
+/// Throws at negative numbers.
+class parser : public actor<job> {
+ public:
+  explicit parser(diary* p) : plan_(*p) {}
+  done on(const job& j) {
+    if (j.number < 0) throw std::invalid_argument("stoi");
+    plan_.handled.insert(j.number);
+    return {};
+  }
+
+ private:
+  diary& plan_;
+};
+class asking_parser : public actor<job> {
+ public:
+  explicit asking_parser(ref<job> next) : next_(std::move(next)) {}
+  task<done> on(const job& j) {
+    auto asked = ask(next_, j, 1s);
+    const auto outcome = co_await asked;
+    co_return outcome.value();
+  }
+
+ private:
+  ref<job> next_;
+};
+class continuing_parser : public actor<job> {
+ public:
+  explicit continuing_parser(ref<job> next) : next_(std::move(next)) {}
+  void on(const job& j, reply_slot<done> slot) {
+    ask(next_, j, 1s).then([slot = std::move(slot)](const result<done>& outcome) mutable {
+      slot.answer(outcome.value());
+    });
+  }
+
+ private:
+  ref<job> next_;
+};
+class delegating_parser : public actor<job> {
+ public:
+  explicit delegating_parser(ref<job> next) : next_(std::move(next)) {}
+  void on(const job& j, reply_slot<done> slot) { delegate(*this, next_, j, std::move(slot)); }
+
+ private:
+  ref<job> next_;
+};
+class durable_parser : public durable<job, paid> {
+ public:
+  explicit durable_parser(diary* p) : plan_(*p) {}
+  done on(const paid& p) {
+    if (p.number < 0) throw std::invalid_argument("stoi");
+    change().number = p.number;
+    plan_.handled.insert(p.number);
+    return {};
+  }
+
+ private:
+  diary& plan_;
+};
+
+}  // namespace
+
+TEST_CASE("a crash in a delivery uses an attempt, and no restart intensity or backoff") {
+  stage s;
+  s.store.write_always();
+  diary today;
+  ref<job> queue;
+  std::function<ref<job>(children&)> consumer;
+  const auto plain = [&](children& top) -> ref<job> { return top.add<parser>("parser", &today); };
+  SUBCASE("of one actor") { consumer = plain; }
+  SUBCASE("of an actor with a backoff") {
+    consumer = [&](children& top) {
+      return top.add<parser>({.id = "parser", .backoff = {}}, &today);
+    };
+  }
+  SUBCASE("of replicas") {
+    consumer = [&](children& top) {
+      return top.replicas<parser>({.id = "parsers", .replicas = 4}, &today);
+    };
+  }
+  SUBCASE("behind a guard") {
+    consumer = [&](children& top) {
+      return top.guard({.id = "guard", .breaker = no_backoff}, plain(top));
+    };
+  }
+  SUBCASE("of an actor that the consumer asks") {
+    consumer = [&](children& top) { return top.add<asking_parser>("asker", plain(top)); };
+  }
+  SUBCASE("of an actor that the consumer asks through a guard") {
+    consumer = [&](children& top) {
+      return top.add<asking_parser>("asker",
+                                    top.guard({.id = "guard", .breaker = no_backoff}, plain(top)));
+    };
+  }
+  SUBCASE("of an actor to which the consumer delegates") {
+    consumer = [&](children& top) { return top.add<delegating_parser>("front", plain(top)); };
+  }
+  SUBCASE("in a continuation") {
+    consumer = [&](children& top) { return top.add<continuing_parser>("front", plain(top)); };
+  }
+  s.plant([&](children& top) {
+    queue = top.queue<job>({.id = "jobs", .retry = {1s, 1s, 3}}, consumer(top));
+  });
+
+  for (int i = 1; i <= 50; ++i) s.run.send(queue, job{-i});
+  for (int i = 0; i < 10; ++i) {
+    s.run.send(queue, job{i});
+    s.run.advance(500ms);
+    REQUIRE(s.tree->up());
+    CHECK(today.handled.contains(i));
+  }
+  CHECK(metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 50);
+}
+
+TEST_CASE("a durable consumer that throws at a delivery serves its key's next request at once") {
+  stage s;
+  s.store.write_always();
+  diary today;
+  ref<paid> queue, accounts;
+  s.plant([&](children& top) {
+    accounts = top.keyed<durable_parser>("accounts", &today);
+    queue = top.queue<paid>({.id = "jobs", .retry = {10ms, 10ms, 20}}, accounts);
+  });
+  s.run.send(queue, paid{"ann", -1});
+  s.run.advance(1s);
+  CHECK(metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 1);
+  CHECK(s.run.ask(accounts, paid{"ann", 1}, 10ms));
+}
+
+TEST_CASE("a consumer's crashes outside deliveries still count against its supervisor") {
+  stage s;
+  s.store.write_always();
+  diary today;
+  ref<job> queue, direct;
+  s.plant([&](children& top) {
+    direct = top.add<asking_parser>("asker", top.add<parser>("parser", &today));
+    queue = top.queue<job>("jobs", direct);
+  });
+  for (int i = 0; i < 2; ++i) {
+    CHECK(s.run.ask(queue, job{1}));
+    s.run.advance(10ms);
+    CHECK_FALSE(s.run.ask(direct, job{-1}));
+  }
+  CHECK(s.until([&] { return s.tree->ended().has_value(); }));
+}
+
+TEST_CASE("a delivery that another delivery's crash interrupts uses no attempt") {
+  works<job> w{{.retry = {1s, 1s, 2}}};
+  w.today.takes = 10ms;
+  w.today.next = {how::fails};
+  w.put({1});
+  w.run.advance(100ms);
+  w.today.next = {how::hangs, how::crashes};
+  REQUIRE(w.until([&] { return w.today.log.size() == 2; }));
+  w.put({2});
+  w.run.advance(5s);
+  CHECK(w.today.handled == std::multiset{1, 2});
 }

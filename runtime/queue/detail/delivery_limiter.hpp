@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/attempt_gate.hpp>
 #include <coppice/actors/detail/envelope.hpp>
 #include <coppice/runtime/queue/detail/delivery_window.hpp>
+#include <coppice/runtime/queue/detail/extra_retry_pace.hpp>
 #include <coppice/runtime/queue/detail/outcome_memory.hpp>
 #include <coppice/runtime/queue/detail/queue_progress.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
@@ -69,7 +70,7 @@ class delivery_limiter {
   const schema& event_schema;  ///< the event's schema in this build
   const std::uint64_t incarnation;  ///< the incarnation id of this process
   outcome_memory outcomes;
-  extra_retry_pace& extra_retries;  ///< of the node
+  extra_retry_pace extra_retries;
   const std::atomic<bool>& awaits_build_check;  ///< see `queue_registry`
   const outbox_source source;
 

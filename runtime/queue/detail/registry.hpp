@@ -2,7 +2,6 @@
 #pragma once
 
 #include <coppice/actors/detail/cell.hpp>
-#include <coppice/runtime/queue/detail/extra_retry_pace.hpp>
 #include <coppice/runtime/queue/detail/queue_progress.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
 
@@ -65,7 +64,6 @@ class queue_registry {
   std::atomic<bool> is_blame_token_taken{false};
   /// No partition delivers, because the node may be about to be held back.
   std::atomic<bool> awaits_build_check{false};
-  extra_retry_pace extra_retries;
 
  private:
   struct entry {
