@@ -24,7 +24,7 @@ namespace coppice::detail {
 namespace {
 
 /// The limit for bytes that wait for the next commit, which must fit into one message. Beyond it,
-/// as during a store outage, events are refused.
+/// further messages wait in the mailbox.
 constexpr std::size_t max_uncommitted_bytes = std::size_t{8} << 20;
 
 constexpr tick room_poll_ms = 250;
@@ -71,6 +71,10 @@ bool partition::is_congested() const noexcept {
   return engine_.uncommitted() > max_uncommitted_bytes;
 }
 
+void partition::update_input() noexcept {
+  record_.pause_input(is_congested() || (quota_ && quota_->delays_messages()));
+}
+
 error partition::refuse(error why) {
   limiter_->refused.add(1);
   return error_access::of(why) == execution::declined ? why : error_access::refusal(std::move(why));
@@ -79,10 +83,6 @@ error partition::refuse(error why) {
 /// `other`: the message's schema, if it is not this build's.
 result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> other,
                               std::string_view body) {
-  if (is_congested())
-    return refuse(error{errc::overloaded, "the store is unavailable or slow, and " +
-                                              std::to_string(engine_.uncommitted()) +
-                                              " bytes wait for it"});
   if (!take_room())
     return refuse(error{errc::limit, "the queue is full: '" + limiter_->spec.id +
                                          "' has reached its `capacity` of " +
@@ -105,6 +105,7 @@ std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::str
   schedule_.add(e.number, key, 0, e.born, policy_->receiver_of(body), policy_->sender_of(e));
   engine_.enqueue(e);
   limiter_->enqueued.add(1);
+  if (is_congested()) update_input();
   return e.number;
 }
 
@@ -137,12 +138,12 @@ void partition::watch_quota() {
   const tick now = here_.now();
   if (const tick next = quota_->next_read(now)) return wake_at(next);
   if (!quota_->begin_read(schedule_.size(), now)) return;
-  record_.pause_input(!quota_->is_full());
+  update_input();
   ask_store(
       reachable_store(), names_.sizes_question(),
       [this](const result<store::record>& sizes) {
         quota_->end_read();
-        record_.pause_input(false);
+        update_input();
         refresh_quota(sizes.value());
       },
       true);

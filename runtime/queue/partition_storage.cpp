@@ -103,7 +103,9 @@ bool partition::needs_version_checks() const {
 /// Events enqueued since the last commit are delivered with this commit.
 void partition::before_commit() {
   block_log::pieces put;
+  const bool was_congested = is_congested();
   engine_.commit(put);
+  if (was_congested) update_input();
   for (store::piece& p : put) record_.add_row_to_commit(std::move(p));
   watch_commit();
   if (!record_.in_turn()) dispatch();  // otherwise a suspended turn dispatches when it ends

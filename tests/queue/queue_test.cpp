@@ -325,6 +325,27 @@ TEST_CASE("a queue that is full, and an event that is too large, are refused wit
   CHECK(t.put({2, std::string(600'000, 'x')}).starts_with("limit: the event has 6000"));
 }
 
+TEST_CASE("a queue below its capacity takes a burst that is larger than one commit") {
+  works<text> w;
+  w.store.holds = true;
+  std::vector<testing::executor::question<text>> asked;
+  for (int i = 0; i < 100; ++i) {
+    const text large{i, std::string(300'000, 'x')};
+    if (i % 2 == 0) w.run.send(w.queue, large);
+    else asked.push_back(w.run.begin_ask(w.queue, large, 30s));
+  }
+  w.run.advance(1s);
+  for (; w.store.waiting() > 0; w.run.run_until_idle()) {
+    std::size_t bytes = 0;
+    for (const auto& row : w.store.commits.front().what.pieces) bytes += row.value.size();
+    CHECK(bytes < 9 << 20);
+    w.store.write_next();
+  }
+  w.store.write_always();
+  CHECK(w.until([&] { return w.today.handled.size() == 100; }));
+  for (auto& each : asked) CHECK(each.take());
+}
+
 TEST_CASE("a queue that is stopped with much in it goes on where it was") {
   stage s;
   s.store.write_always();

@@ -124,6 +124,8 @@ class partition final : private persister::commit_hook {
   result<done> admit(std::uint32_t key, std::optional<stored_schema> other, std::string_view body);
   /// Whether too many bytes wait for the next commit.
   bool is_congested() const noexcept;
+  /// Leaves messages in the mailbox while the partition is congested or renews its quota.
+  void update_input() noexcept;
   error refuse(error why);
   std::uint64_t append(std::uint32_t key, std::uint32_t shape, std::string_view body,
                        std::string_view trace, std::uint64_t sender = 0,

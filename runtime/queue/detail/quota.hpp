@@ -40,6 +40,8 @@ class queue_quota {
     is_reading_ = true;
     return true;
   }
+  /// Whether new messages must wait for the sizes that are being read.
+  bool delays_messages() const noexcept { return is_reading_ && !is_full(); }
   void end_read() noexcept { is_reading_ = false; }
   /// `others`: the sum of what the other partitions have published.
   void refresh(std::uint64_t size, std::uint64_t others, tick now) noexcept {
