@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/attempt.hpp>
 
-#include <coppice/actors/detail/cell.hpp>
+#include <coppice/actors/ask.hpp>
 #include <coppice/actors/detail/core.hpp>
 
 #include <algorithm>
@@ -92,6 +92,18 @@ bool attempt_timer::extend(waiting& w) {
 
 void attempt_timer::end() noexcept {
   if (attempt_) attempt_->end();
+}
+
+late_reply::late_reply(const waiting& timed_out, const attempt_timer& of, tick until_then)
+    : attempt_(of.attempt_) {
+  attempt_->is_awaited_late_ = true;
+  seq = timed_out.seq;
+  timed_out.here->expect(*this, until_then);
+}
+
+late_reply::~late_reply() {
+  attempt_->is_awaited_late_ = false;
+  drop_answer(*this);
 }
 
 }  // namespace coppice::detail

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/actors/detail/attempt_gate.hpp>
+#include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/envelope.hpp>
 
 #include <atomic>
@@ -18,7 +19,6 @@
 namespace coppice::detail {
 
 struct core;
-struct waiting;
 
 /// What a partition tells a durable consumer, so that it can keep its deduplication table small.
 /// Sent between nodes: fields are appended.
@@ -77,19 +77,23 @@ class attempt {
   bool is_running() const noexcept { return deadline() != 0; }
   /// When the running handler times out. 0: no handler is running.
   tick deadline() const noexcept;
+  /// It has timed out, but its sender still takes a success.
+  bool is_awaited_late() const noexcept { return is_awaited_late_; }
 
   const attempt_gate::slot queue;
   const tick timeout;
   const delivery_progress progress;
 
  private:
+  friend class late_reply;
+
   static constexpr tick is_ended = -3, is_waiting = -2, is_remote = -1;
   void count(tick before, tick after) noexcept;
 
   core& home_;
   const listener upstream_;
   std::atomic<tick> state_{is_waiting};  ///< from 0 up: when the handler started
-  std::atomic<bool> started_{false}, abandoned_{false};
+  std::atomic<bool> started_{false}, abandoned_{false}, is_awaited_late_{false};
 };
 
 /// The attempt that `x` belongs to. Null: `x` is not a delivery.
@@ -128,9 +132,22 @@ class attempt_timer {
   const attempt* get() const noexcept { return attempt_.get(); }
 
  private:
+  friend class late_reply;
+
   std::shared_ptr<attempt> attempt_;
   tick start_by_ = 0;
   bool expired_waiting_ = false;
+};
+
+/// Keeps waiting for the reply of a handler that has exceeded its attempt's timeout.
+class late_reply : public waiting {
+ public:
+  /// `timed_out` has just resumed without a reply. `until_then` 0: there is no deadline.
+  late_reply(const waiting& timed_out, const attempt_timer& of, tick until_then);
+  ~late_reply();
+
+ private:
+  const std::shared_ptr<attempt> attempt_;
 };
 
 }  // namespace coppice::detail

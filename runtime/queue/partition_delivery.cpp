@@ -161,6 +161,7 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   e.key = known.key;  // restores it for a damaged event
   e.born = known.born;
   p.builds = context_of(here_).builds.id();
+  if (take_late_success(p)) return settle(p, errc{}, true, nullptr);
   const std::int64_t now = wall_now();
   if (p.expire(now) || p.give_up_as_poison()) return;
   if (known.due == 0 && p.is_activity() && p.delay_restart()) return;

@@ -66,6 +66,21 @@ struct partition::pending_delivery : waiting {
   std::size_t slot = 0;  ///< in `in_flight_`
 };
 
+/// Waits for an attempt that has timed out, while its message is retried or is a dead letter.
+class partition::late_listener final : public late_reply {
+ public:
+  explicit late_listener(const pending_delivery& p)
+      : late_reply(p, p.timer, 0), home(p.home), number(p.number), receiver(p.route.receiver) {
+    resume = [](waiting& w) {
+      auto& self = static_cast<late_listener&>(w);
+      self.home.on_late_reply(self);
+    };
+  }
+
+  partition& home;
+  const std::uint64_t number, receiver;
+};
+
 template <class F>
 void partition::in_turn(F f) {
   if (record_.in_turn()) return f();

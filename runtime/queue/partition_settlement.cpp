@@ -75,6 +75,7 @@ void partition::answered(pending_delivery& p) {
     why = make_cause("the consumer is busy and has not started handling the event");
   } else {
     why = make_cause("the consumer did not reply within the attempt timeout");
+    listen_for_late_reply(p);
   }
   if (code != errc{}) note_failed_attempt(p);
   if (code != errc{} && !has_position(p.number)) ledger_.report_again(p.timer.get()->progress);
@@ -87,8 +88,8 @@ void partition::answered(pending_delivery& p) {
 
 void partition::settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why) {
   const bool is_extra = failed_->is_extra(p.number);
-  if (code == errc{}) {
-    if (is_extra) end_extra_delivery(p, code, true);
+  if (code == errc{} || take_late_success(p)) {
+    if (is_extra) end_extra_delivery(p, errc{}, true);
     monitor_.on_handled(here_.now());
     overtake_letters(p.what.event.key, p.number);
     return_reply(p);
@@ -186,6 +187,7 @@ void partition::finish(const pending_delivery& p) {
 void partition::settle_permanently(std::uint64_t number, std::uint64_t receiver) {
   if (ledger_.origin_of(number)) erase(names_.row_key('o', number));
   ledger_.settle(number, receiver);
+  late_listeners_.erase(number);
 }
 
 void partition::retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why) {
@@ -214,6 +216,55 @@ void partition::store_retry(pending_delivery& p, retry_decision how, tick delay)
   schedule_.retry_at(p.number, here_.now() + delay);
   end_search(p.number, false);
   limiter_->leave(here_.now(), outcome_for_limiter(how), p.probe, random_());
+}
+
+// ---- late replies -------------------------------------------------------------------------------
+// A timeout does not stop the handler, so it only schedules a retry. The handler's success still
+// finishes the message.
+
+void partition::listen_for_late_reply(const pending_delivery& p) {
+  constexpr std::size_t max_listeners = 1'024;  // some handlers never reply
+  if (late_listeners_.size() == max_listeners) late_listeners_.erase(late_listeners_.begin());
+  late_listeners_.emplace(p.number, std::make_unique<late_listener>(p));
+}
+
+/// The success becomes the outcome of the message's next delivery. A retry that is running ends
+/// first, so that the key's next message does not start beside it.
+void partition::on_late_reply(late_listener& of) {
+  const std::uint64_t number = of.number;
+  if (of.answer->failed()) {
+    auto at = late_listeners_.lower_bound(number);
+    while (at->second.get() != &of) ++at;
+    late_listeners_.erase(at);
+    return;
+  }
+  in_turn([&] {
+    const auto retry = std::ranges::find(in_flight_, number, &pending_delivery::number);
+    if (letters_.contains(number)) {
+      monitor_.on_handled(here_.now());
+      if (const letter_origin* const origin = ledger_.origin_of(number))
+        overtake_letters(origin->key, number);
+      settle_position(number);
+      erase(remove_letter(number));
+    } else if (retry != in_flight_.end()) {
+      if ((*retry)->timer.withdraw())
+        settle_in_order({remove_in_flight(**retry), errc::later, false, nullptr});
+    } else if (schedule_.is_delayed(number, here_.now())) {
+      schedule_.end_delay(number, here_.now());
+    }
+    dispatch();
+  });
+}
+
+bool partition::take_late_success(pending_delivery& p) {
+  for (auto [at, end] = late_listeners_.equal_range(p.number); at != end; ++at) {
+    if (!at->second->answer) continue;
+    std::swap(p.answer, at->second->answer);
+    p.route.receiver = at->second->receiver;
+    late_listeners_.erase(p.number);
+    return true;
+  }
+  return false;
 }
 
 // ---- making dead letters ------------------------------------------------------------------------

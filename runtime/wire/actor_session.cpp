@@ -575,6 +575,7 @@ void actor_session::time(tick now) {
     });
     std::erase_if(pending_, [&](const auto& p) {
       if (p.second->until + late_ms > now) return false;
+      if (const auto* const a = attempt_of(*p.second); a && a->is_awaited_late()) return false;
       late.push_back(p.second);
       return true;
     });

@@ -32,6 +32,7 @@ class guard::dispatcher {
 
  private:
   struct guarded_ask;
+  class late_delivery;
 
   /// Critical requests come first, and otherwise the earlier one.
   struct position {

@@ -112,6 +112,45 @@ request* guard::dispatcher::prepare(guarded_ask& x, request* event) {
   return x.timer.prepare(here(), to_.get(), event, x, own, x.what->until - 1);
 }
 
+/// Holds a delivery whose handler has exceeded the queue's timeout, for as long as the queue takes
+/// a late success. The queue notices the timeout by itself.
+class guard::dispatcher::late_delivery final : public late_reply {
+ public:
+  explicit late_delivery(guarded_ask& x)
+      : late_reply(x, x.timer, next_check(x)),
+        home_(x.home),
+        type_(x.type),
+        what_(std::exchange(x.what, nullptr)) {
+    resume = [](waiting& w) { static_cast<late_delivery&>(w).on_resume(); };
+    discard = [](waiting& w) noexcept { delete static_cast<late_delivery*>(&w); };
+  }
+  ~late_delivery() {
+    if (!what_) return;
+    what_->stage = request_stage::begun;
+    answer_failed(what_, errc::timeout, make_cause("no reply within the attempt timeout"));
+  }
+
+ private:
+  static tick next_check(const guarded_ask& x) noexcept {
+    return x.home.here().deadline_in(attempt_of(*x.what)->timeout);
+  }
+  void on_resume() {
+    if (const attempt& outer = *attempt_of(*what_); !answer && outer.is_awaited_late()) {
+      complete = false;
+      return here->expect(*this, here->deadline_in(outer.timeout));
+    }
+    if (answer && !answer->failed() && !home_.counts_as_failure(*answer)) {
+      type_.succeed(*what_, *answer);
+      detail::answer(std::exchange(what_, nullptr));
+    }
+    delete this;
+  }
+
+  const dispatcher& home_;
+  const guarded_type& type_;
+  request* what_;
+};
+
 void guard::dispatcher::answered(guarded_ask& x) {
   x.timer.end();
   request* const answer = x.answer;  // null: the attempt timed out
@@ -129,6 +168,14 @@ void guard::dispatcher::answered(guarded_ask& x) {
     publish_health();
   } else {
     record_outcome(x, verdict.healthy, name(code));
+  }
+  // The guard's own, shorter timeout is a failure that the queue could not notice.
+  if (const attempt* const outer = attempt_of(*x.what);
+      outer && !answer && code == errc::timeout &&
+      (attempt_timeout_ == 0 || attempt_timeout_ >= outer->timeout)) {
+    new late_delivery{x};  // the cell owns it
+    delete &x;
+    return serve();
   }
   x.declined = answer && answer->stage == request_stage::declined;
   const bool may_have_run = begun && !x.declined && code != errc::later;

@@ -136,7 +136,10 @@ TEST_CASE("a dead letter that was applied after its timeout is not applied again
       p.takes = 2s;
       p.start(kind, spec);
       p.put(1);
-      p.run.advance(3s);
+      p.run.advance(1'500ms);
+      p.stop();  // the queue stops first, and misses the late success
+      p.start(kind, spec);
+      REQUIRE(p.applied_once(1));
       REQUIRE(p.metric("dead") == 1);
       CHECK(p.store.all.all().at("s/to/0").value[0] != store::tombstone_format);
       p.takes = 0s;
@@ -219,9 +222,9 @@ TEST_CASE("the attempt timeout runs from the start of the handler") {
   p.start(target::plain, {.retry = one_attempt, .attempt_timeout = 2s});
   p.put(2);
   p.run.advance(4'900ms);
-  CHECK(p.metric("dead") == 1);
+  CHECK(p.metric("failures_total") == 1);
   p.run.advance(200ms);
-  CHECK(p.metric("dead") == 2);
+  CHECK(p.metric("failures_total") == 2);
 }
 
 TEST_CASE("a queue that stops withdraws the deliveries that have not started") {

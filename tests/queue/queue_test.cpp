@@ -464,6 +464,72 @@ TEST_CASE("a queue that has messages and handles none is stalled, unless it is p
   CHECK_FALSE(is_stalled());
 }
 
+// ---- late successes -----------------------------------------------------------------------------
+
+TEST_CASE("a success after the attempt timeout finishes the message") {
+  queue_options spec{.retry = {10s, 10s, 3}, .attempt_timeout = 1s};
+  std::chrono::milliseconds takes = 2s;
+  std::size_t runs = 1;
+  SUBCASE("while it awaits its retry") {}
+  SUBCASE("while its retry runs") {
+    spec.retry = {10ms, 10ms, 3};
+    takes = 1'500ms;
+    runs = 2;
+  }
+  SUBCASE("after later attempts have timed out too") {
+    spec.retry = {10ms, 10ms, 20};
+    takes = 3'500ms;
+    runs = 4;
+  }
+  SUBCASE("when it is a dead letter") { spec.retry = {10s, 10s, 1}; }
+  works<paid> w{spec};
+  w.today.takes = takes;
+  w.put({"a", 1});
+  w.run.advance(1min);
+
+  CHECK(w.today.log.size() == runs);
+  const detail::queue_report left = w.all(verb::look);
+  CHECK(left.waiting + left.in_hand + left.dead == 0);
+  CHECK(w.value("coppice_queue_handled_total") == 1);
+  for (const auto& [key, value] : w.store.all.all()) CHECK_FALSE(key.starts_with("q/"));
+}
+
+TEST_CASE("a late success lets the key's next message go on before the retry is due") {
+  works<paid> w{{.retry = {1h, 1h, 3}, .attempt_timeout = 1s}};
+  w.today.takes = 2s;
+  w.put({"a", 1});
+  w.put({"a", 2});
+  w.run.advance(5s);
+  CHECK(w.today.log == std::vector{1, 2});
+}
+
+TEST_CASE("a failure after the attempt timeout changes nothing") {
+  works<job> w{{.retry = {10s, 10s, 2}, .attempt_timeout = 1s}};
+  w.today.takes = 2s;
+  w.today.next = {how::fails, how::fails};
+  w.put({1});
+  w.run.advance(1min);
+  CHECK(w.today.log == std::vector{1, 1});
+  CHECK(w.all(verb::look).dead == 1);
+}
+
+TEST_CASE("a late success passes through a guard") {
+  stage s;
+  s.store.write_always();
+  diary today;
+  today.takes = 2s;
+  ref<job> queue;
+  s.plant([&](children& top) {
+    const ref<job> slow = top.add<worker<job>>("worker", &today);
+    queue = top.queue<job>({.id = "jobs", .retry = {10s, 10s, 3}, .attempt_timeout = 1s},
+                           top.guard({.id = "guard"}, slow));
+  });
+  s.run.send(queue, job{1});
+  s.run.advance(1min);
+  CHECK(today.log == std::vector{1});
+  CHECK(metrics::value(s.run.system(), "coppice_queue_handled_total", {{"queue", "jobs"}}) == 1);
+}
+
 // ---- crashes in deliveries ----------------------------------------------------------------------
 
 namespace {

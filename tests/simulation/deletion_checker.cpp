@@ -383,6 +383,11 @@ class deletion_checker::review {
         if (number > from_hex(at[4]) && body == message) return "replaced dead letter";
     for (const string& prefix : model_.dropped_letters)
       if (at.whole.starts_with(prefix)) return "erased dead letter";
+    const packed_value letter = packed_value::of(old);
+    for (const packed_value& cause : letter[0][4].items)
+      if (cause[2].number == std::to_underlying(coppice::errc::timeout) &&
+          is_acknowledged(at[1], message))
+        return "acknowledged dead letter";  // by a late success
     const auto declared = model_.queues.find(at[1]);
     const auto [capacity, time_to_live] =
         declared == model_.queues.end() ? deletion_model::queue{} : declared->second;

@@ -2,6 +2,7 @@
 // A queue's partitions move or stop. No node fails, so no job may be lost or run twice.
 #include "changing_cluster.hpp"
 
+#include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 
 #include <algorithm>
@@ -30,10 +31,10 @@ struct job_runs {
 template <class Job>
 class renderer : public actor<Job> {
  public:
-  explicit renderer(job_runs* runs) : runs_(*runs) {}
+  explicit renderer(job_runs* runs, millis takes = 10s) : runs_(*runs), takes_(takes) {}
   task<done> on(const Job& job) {
     ++runs_.begun[job.number];
-    auto working = this->pause(10s);
+    auto working = this->pause(takes_);
     co_await working;
     ++runs_.finished[job.number];
     co_return done{};
@@ -41,6 +42,7 @@ class renderer : public actor<Job> {
 
  private:
   job_runs& runs_;
+  const millis takes_;
 };
 
 /// Two jobs of 10 s arrive each second, before, during and after the event.
@@ -145,4 +147,26 @@ TEST_CASE("a queue stores the messages in its own mailbox before it stops") {
 
 TEST_CASE("a queue stores the messages that it gets a second before it stops") {
   check_last_jobs_survive_restart(1s);
+}
+
+TEST_CASE("a success from another node counts after its request's deadline") {
+  job_runs runs;
+  const auto build = [&runs](children& top, std::size_t) {
+    const ref<render> pool = top.replicas<renderer<render>>(
+        {.id = "renderers", .role = "host", .replicas = 1}, &runs, millis{20s});
+    // The request's deadline is the time to live. The partitions run on the caller too.
+    return top.queue<render>(
+        {.id = "jobs", .retry = {1s, 1s, 1}, .attempt_timeout = 1s, .time_to_live = 5s}, pool);
+  };
+  cluster_with<ref<render>> c{{.hosts = 1}, build};
+  c.start();
+  c.send(0, render{1});
+  const auto dead = [&c] {
+    return metrics::value(c.run[0].system(), "coppice_queue_dead", {{"queue", "jobs"}});
+  };
+  c.run.advance(15s);
+  CHECK(dead() == 1);
+  c.run.advance(10s);
+  CHECK(dead() == 0);
+  CHECK(runs.begun.at(1) == 1);
 }

@@ -104,6 +104,7 @@ class partition final : private persister::commit_hook {
  private:
   struct pending_delivery;
   class commit_end;
+  class late_listener;
   class move_check;
   class expired_page;
   class shard_adoption;
@@ -149,6 +150,12 @@ class partition final : private persister::commit_hook {
                      std::function<void(const store::record&)> take, bool after_commit);
   void adopt(outbox_adoption& from, const store::record& found);
   void adopt_row(const store::piece& row);
+
+  // Replies that come after the attempt timeout: partition_settlement.cpp.
+  void listen_for_late_reply(const pending_delivery& p);
+  void on_late_reply(late_listener& of);
+  /// If an earlier attempt of the message has succeeded, gives its reply to `p`.
+  bool take_late_success(pending_delivery& p);
 
   // Periodic reminders: partition_settlement.cpp.
   /// 0: `p` is not a periodic reminder.
@@ -329,6 +336,8 @@ class partition final : private persister::commit_hook {
   std::deque<delivery_outcome> postponed_;  ///< they keep their permits
   /// The deliveries whose predecessor in a run has no outcome yet, with their own if they have one.
   std::map<std::uint64_t, std::optional<delivery_outcome>> followers_;
+  /// By the message's number. One with an answer has heard a success.
+  std::multimap<std::uint64_t, std::unique_ptr<late_listener>> late_listeners_;
   poison_search search_{state_.alone, state_.suspects};
   blame_token token_;
 
