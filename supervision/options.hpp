@@ -78,7 +78,7 @@ struct inbox_options {
   retry_options retry{std::chrono::seconds{1}, std::chrono::hours{1}, 20};
   /// Messages in flight from each node. One actor gets at most a quarter of them. 1 to 60,000.
   std::uint32_t max_in_flight = 512;
-  /// The backlog at which senders are refused with `limit`. 32 to 100,000,000.
+  /// The backlog, with dead letters, at which senders are refused with `limit`. 32 to 100,000,000.
   std::uint64_t capacity = 1'000'000;
   /// As `queue_options::attempt_timeout`.
   std::chrono::milliseconds attempt_timeout = std::chrono::minutes{1};
@@ -156,13 +156,12 @@ struct queue_options {
   retry_options retry{std::chrono::seconds{1}, std::chrono::hours{1}, 20};
   /// Messages in flight on each node. 1 to 60,000.
   std::uint32_t max_in_flight = 64;
-  /// Messages in the whole queue. On several nodes the queue may exceed this by an eighth, or by 32
-  /// if that is more. 32 to 100,000,000.
+  /// Messages and dead letters in the whole queue. On several nodes the queue may exceed this by an
+  /// eighth, or by 32 if that is more. 32 to 100,000,000.
   std::uint64_t capacity = 1'000'000;
   /// Counted from the start of the handler. 10 ms to 24 h.
   std::chrono::milliseconds attempt_timeout = std::chrono::minutes{1};
-  /// An older message becomes a dead letter, which is deleted after the same time again. 1 s to 10
-  /// years.
+  /// An older message becomes a dead letter. 1 s to 10 years.
   std::chrono::milliseconds time_to_live = std::chrono::days{7};
   /// A message that has kept failing for this long is reported as a problem. 1 ms to 10 years.
   std::chrono::milliseconds report_after = std::chrono::minutes{1};

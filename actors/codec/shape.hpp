@@ -27,9 +27,9 @@
 namespace coppice::detail {
 
 /// Nothing when what is written with `theirs` can be read with `mine` and the other way round: they
-/// are equal, or one has fields appended, at any depth. Otherwise a sentence that says where they
-/// differ, with what stands here and what there, e.g. "field 2: a text here, an integer there".
-/// `theirs` may be anything that somebody sent.
+/// are equal, or one has fields or alternatives appended, at any depth. Otherwise a sentence that
+/// says where they differ, e.g. "field 2: a text here, an integer there". The decoder refuses a
+/// value that holds an alternative which it lacks. `theirs` may be anything that a peer has sent.
 std::optional<std::string> shapes_differ(std::string_view mine, std::string_view theirs);
 
 /// Of two that do not differ so: `theirs` has fields that `mine` lacks. Who reads it with `mine`

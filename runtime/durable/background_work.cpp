@@ -65,13 +65,6 @@ std::size_t paced_job::rows_per_change() const noexcept {
   return limit == 0 ? std::numeric_limits<std::size_t>::max() : limit;
 }
 
-std::uint32_t paced_job::jobs_of_task() const {
-  if (task_.empty()) return 1;
-  const std::lock_guard lock{all_->mutex_};
-  return static_cast<std::uint32_t>(
-      std::ranges::count(all_->jobs_[task_], shard_, &paced_job::shard_));
-}
-
 std::uint32_t paced_job::begin_page(page_kind kind) noexcept {
   kind_ = kind;
   began_ = home_.time();

@@ -77,8 +77,6 @@ class paced_job {
   std::uint32_t page_rows(page_kind kind) const noexcept { return sizes_[kind].rows(); }
   /// The most rows for one of a page's changes. Only etcd has such a limit.
   std::size_t rows_per_change() const noexcept;
-  /// The number of this process's jobs with the same task and shard, including this one.
-  std::uint32_t jobs_of_task() const;
 
   /// Returns `page_rows`.
   std::uint32_t begin_page(page_kind kind) noexcept;

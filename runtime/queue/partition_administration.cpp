@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A partition's construction and shutdown, the commands of `coppice queue`, the retry and deletion
 // of dead letters, and the partition's health and gauges.
-#include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/actors/detail/attachment_private.hpp>
@@ -9,7 +8,6 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/log.hpp>
-#include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/broker/stream_ledger_private.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
@@ -28,7 +26,7 @@ namespace coppice::detail {
 namespace {
 
 constexpr std::uint32_t letters_at_once = 100;
-constexpr const char* dropped_by_command = "`coppice queue drop`";
+constexpr std::size_t deletions_per_commit = 10'000;
 
 }  // namespace
 
@@ -59,7 +57,6 @@ partition::partition(const actor_base& who, persister& record, partition_state& 
       policy_(limiter_->source.make_policy(*limiter_, here_, names_.index())),
       schedule_(context_of(here_).rules.share_permits),
       engine_(names_.prefix(), state.gone, context_of(here_).limits),
-      letters_(context_of(here_).limits.background_interval_ms),
       failed_(std::make_unique<failed_messages>()),
       loader_(std::make_unique<partition_loader>(names_.prefix(), limiter_->spec, *policy_, engine_,
                                                  context_of(here_).limits.rows_per_load)),
@@ -92,8 +89,7 @@ partition::~partition() {
   here_.home().reclaimers.remove(this);
   token_.release(token_.holder());
   release();
-  limiter_->messages -= schedule_.size();
-  limiter_->dead_letters -= letters_.size();
+  limiter_->messages -= size();
   monitor_.set_active(false);
   withdraw_failing_report();
   alarm_.forget();
@@ -148,7 +144,7 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
     l.what.is_overtaken = ledger_.is_overtaken(l.what.number);
     if (c.what == drop) {
       if (!letters_.contains(l.what.number)) continue;
-      delete_letter(l.what.number, dropped_by_command, &l);
+      delete_letter(l.what.number, &l);
       ++to.changed;
       continue;
     }
@@ -175,9 +171,9 @@ std::optional<store::look> partition::read(const queue_call& c, const store::rec
 
 bool partition::drop_some(const queue_call& c, queue_report& to) {
   if (c.what != queue_call::verb::drop) return false;
-  for (std::size_t n = 0; n < dead_letter_index::deletions_per_commit; ++n, ++to.changed) {
+  for (std::size_t n = 0; n < deletions_per_commit; ++n, ++to.changed) {
     if (c.number == 0 ? letters_.empty() : !letters_.contains(c.number)) return false;
-    delete_letter(c.number == 0 ? letters_.first() : c.number, dropped_by_command);
+    delete_letter(c.number == 0 ? letters_.begin()->first : c.number);
   }
   return true;
 }
@@ -228,15 +224,16 @@ bool partition::requeue_letter(dead_event& letter) {
 std::string partition::remove_letter(std::uint64_t number) {
   touch();
   settle_permanently(number);
-  --limiter_->dead_letters;
-  return names_.letter_key(number, letters_.remove(number));
+  const std::uint32_t died = letters_.extract(number).mapped();
+  free_room();
+  return names_.letter_key(number, died);
 }
 
-void partition::delete_letter(std::uint64_t number, const char* why, const dead_event* content) {
+void partition::delete_letter(std::uint64_t number, const dead_event* content) {
   log(actor_, log_level::warning, "a dead letter is deleted",
       {{"queue", limiter_->spec.id},
        {"number", letter_number(number, names_.index())},
-       {"why", why}});
+       {"why", "`coppice queue drop`"}});
   limiter_->deleted.add(1);
   if (const letter_origin* const origin = ledger_.origin_of(number); origin && origin->is_overtaken)
     overtake_letters(origin->key, number);  // the key's older letters need the mark
@@ -244,7 +241,7 @@ void partition::delete_letter(std::uint64_t number, const char* why, const dead_
   std::string row = remove_letter(number);
   if (content) cancel_reminder_in(*content);
   if (content || !policy_->sweep()) return erase(std::move(row));
-  // The row stays until it is read. If the partition ends before, its next owner deletes it again.
+  // The row stays until it is read. If the partition ends before, it is a dead letter again.
   look({row}, [this, row](const store::record& found) {
     if (closed_) return;
     touch();
@@ -260,60 +257,6 @@ void partition::cancel_reminder_in(const dead_event& letter) {
   if (body.empty()) return;
   ++limiter_->messages;
   append(e.key, e.shape, body, {}, e.sender);
-}
-
-/// Schedules the next page of expired letters when this one is committed.
-class partition::expired_page final : public deferred_output {
- public:
-  expired_page(partition& of, std::size_t rows) noexcept
-      : of_(of), job_(std::move(of.letter_expiry_)), rows_(rows) {}
-  void release() noexcept override {
-    const tick then = of_.here_.now() + job_->end_page(rows_).count();
-    if (of_.letters_.empty()) return;
-    of_.letter_expiry_ = std::move(job_);
-    of_.letters_.continue_expiry(then);
-    of_.wake_at(std::max(then, of_.here_.now() + 1));
-  }
-  bool outlives() const noexcept override { return false; }
-
- private:
-  partition& of_;
-  std::shared_ptr<paced_job> job_;
-  const std::size_t rows_;
-};
-
-void partition::expire_letters() {
-  if (letters_.empty()) letter_expiry_.reset();
-  if (here_.now() < letters_.next_expiry()) return;
-  const std::int64_t oldest = wall_now() - limiter_->spec.time_to_live.count();
-  const std::int64_t deletable_from = oldest_deletable(here_.home());
-  if (!may_expire(here_.home()) && context_of(here_).rules.check_clock_for_letters)
-    return letters_.postpone_expiry(here_.now());
-  if (!letter_expiry_) {
-    constexpr tick time_for_search_ms = 60'000;
-    const auto& shards = durable_registry::of(here_.home()).sharded;
-    letter_expiry_ = std::make_shared<paced_job>(
-        here_.home(), shards ? shards->index_of(record_.record()) : 0, "dead_letters");
-    letter_expiry_->due_at(here_.now() + time_for_search_ms);
-  }
-  // The partitions of a queue tend to expire their letters at the same time.
-  constexpr std::size_t rows_per_letter = 2;
-  const std::uint32_t page = letter_expiry_->begin_page(paced_job::writes);
-  const std::size_t most =
-      std::min<std::size_t>((page - 1) / letter_expiry_->jobs_of_task() + 1,
-                            letter_expiry_->rows_per_change() / rows_per_letter);
-  const std::vector<std::uint64_t> expired = letters_.select_expired(oldest, here_.now(), most);
-  const auto must_wait = [&](std::uint64_t number) {
-    return ms_of(letters_.all().at(number)) < deletable_from;
-  };
-  if (std::ranges::any_of(expired, must_wait)) {
-    letter_expiry_.reset();
-    return letters_.postpone_expiry(here_.now());
-  }
-  for (const std::uint64_t number : expired)
-    delete_letter(number, "the dead letter is older than the queue's time to live");
-  if (expired.size() == most) hold(new expired_page{*this, page});
-  else letter_expiry_.reset();
 }
 
 // ---- changed keys -------------------------------------------------------------------------------

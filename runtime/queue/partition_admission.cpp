@@ -31,7 +31,7 @@ constexpr tick room_poll_ms = 250;
 
 /// Stored: fields are appended.
 struct partition_size {
-  std::uint64_t messages = 0;
+  std::uint64_t messages = 0;  ///< with the dead letters
 };
 
 /// For `event_row::caller`.
@@ -86,7 +86,8 @@ result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> ot
   if (!take_room())
     return refuse(error{errc::limit, "the queue is full: '" + limiter_->spec.id +
                                          "' has reached its `capacity` of " +
-                                         std::to_string(limiter_->spec.capacity) + " messages"});
+                                         std::to_string(limiter_->spec.capacity) +
+                                         " messages and dead letters"});
   const deferral_scope forwarded;
   append(key, other ? schemas_.number_of(*other) : schemas_.own_number(), body,
          current_packed_context());
@@ -115,21 +116,25 @@ std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::str
 /// Counts one more message, unless the queue is full.
 bool partition::take_room() {
   const std::uint64_t here = limiter_->messages++;
-  if (quota_ ? quota_->admits(schedule_.size()) : here < limiter_->spec.capacity) return true;
+  if (quota_ ? quota_->admits(size()) : here < limiter_->spec.capacity) return true;
   --limiter_->messages;
   return false;
+}
+
+void partition::free_room() {
+  --limiter_->messages;
+  if (quota_) quota_->shrink(size());
 }
 
 void partition::refresh_quota(const store::record& sizes) {
   std::uint64_t others = 0;
   for (const store::piece& row : sizes.rows) {
-    partition_size size;
-    read_value(row.value, size);
-    if (row.key != names_.size_key()) others += size.messages;
-    else if (loader_) quota_->restore_published(size.messages);
+    partition_size stored;
+    read_value(row.value, stored);
+    if (row.key != names_.size_key()) others += stored.messages;
+    else if (loader_) quota_->restore_published(stored.messages);
   }
-  const std::size_t size = schedule_.size() + (loader_ ? loader_->message_count() : 0);
-  quota_->refresh(size, others, here_.now());
+  quota_->refresh(loader_ ? loader_->message_count() : size(), others, here_.now());
 }
 
 /// Renews the quota when it is used up. Messages wait for that, unless the queue is full.
@@ -137,7 +142,7 @@ void partition::watch_quota() {
   if (!quota_ || closed_) return;
   const tick now = here_.now();
   if (const tick next = quota_->next_read(now)) return wake_at(next);
-  if (!quota_->begin_read(schedule_.size(), now)) return;
+  if (!quota_->begin_read(size(), now)) return;
   update_input();
   ask_store(
       reachable_store(), names_.sizes_question(),
@@ -151,9 +156,9 @@ void partition::watch_quota() {
 
 void partition::publish_size() {
   if (!quota_) return;
-  if (const auto size = quota_->publish(schedule_.size()))
+  if (const auto count = quota_->publish(size()))
     record_.add_row_to_commit(
-        {names_.size_key(), *size == 0 ? std::string{} : row_value(partition_size{*size})});
+        {names_.size_key(), *count == 0 ? std::string{} : row_value(partition_size{*count})});
 }
 
 // ---- outbox rows --------------------------------------------------------------------------------
@@ -162,15 +167,15 @@ void partition::publish_size() {
 // that happen once, even with two owners. Rows on other shards need `shard_adoption`.
 
 bool partition::has_room_for_rows() const noexcept {
-  if (const auto capacity = policy_->own_capacity()) return schedule_.size() < *capacity;
-  return quota_ ? quota_->admits(schedule_.size()) : limiter_->messages < limiter_->spec.capacity;
+  if (const auto capacity = policy_->own_capacity()) return size() < *capacity;
+  return quota_ ? quota_->admits(size()) : limiter_->messages < limiter_->spec.capacity;
 }
 
 partition_backlog partition::look_for_rows() {
   for (outbox_adoption& from : adoption_) from.on_notified();
   dispatch();
   if (!policy_->reports_backlog()) return {};
-  return {schedule_.size(), quota_ ? quota_->is_full() : !has_room_for_rows()};
+  return {size(), quota_ ? quota_->is_full() : !has_room_for_rows()};
 }
 
 void partition::scan_outbox(tick now) {

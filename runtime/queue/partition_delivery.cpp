@@ -45,7 +45,6 @@ class deferred_checkpoint final : public deferred_output {
 
 void partition::dispatch() {
   const tick now = here_.now();
-  if (!letters_.empty()) wake_at(std::max(letters_.next_expiry(), now + 1));
   watch_quota();
   forget_explained_deaths();
   watch_predecessor(now);
@@ -77,7 +76,6 @@ void partition::wake_at(tick then) {
 void partition::on_alarm() {
   in_turn([this] {
     settle_postponed();
-    expire_letters();
     dispatch();
   });
 }

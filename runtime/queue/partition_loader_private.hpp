@@ -42,7 +42,10 @@ class partition_loader {
   std::optional<store::look> next_request() const;
   /// `wall_now` is in milliseconds since 1970.
   void take(const store::record& page, tick now, std::int64_t wall_now);
-  std::size_t message_count() const noexcept { return found_.messages.size(); }
+  /// With the dead letters.
+  std::size_t message_count() const noexcept {
+    return found_.messages.size() + found_.dead_letters.size();
+  }
   contents release() { return std::move(found_); }
 
  private:

@@ -178,8 +178,7 @@ void partition::finish(const pending_delivery& p) {
   schedule_.end(p.number);
   failed_->erase(p.number);
   end_search(p.number, true);
-  --limiter_->messages;
-  if (quota_) quota_->shrink(schedule_.size());
+  free_room();
   limiter_->leave(here_.now(), delivery_limiter::outcome::answered, p.probe, random_());
 }
 
@@ -302,15 +301,6 @@ void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std
   }
   store_letter(p.number, p, code, begun, std::move(why));
   finish(p);
-  limit_letters();
-}
-
-/// A partition that is within its share keeps its letters, however many the others have.
-void partition::limit_letters() {
-  const bool is_full = limiter_->dead_letters > limiter_->spec.capacity;
-  if ((is_full || !context_of(here_).rules.evict_only_when_full) &&
-      letters_.size() > limiter_->spec.capacity / queue_lanes)
-    delete_letter(letters_.first(), "there are more dead letters than the queue's `capacity`");
 }
 
 void partition::store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
@@ -330,13 +320,13 @@ void partition::store_letter(std::uint64_t number, const pending_delivery& p, er
        {"why", l.what.causes.back().why}});
   touch();
   write(names_.letter_key(number, seconds_of(now)), l);
-  letters_.add(number, seconds_of(now));
+  letters_.emplace(number, seconds_of(now));
   if (!ledger_.origin_of(number)) {
     const letter_origin origin{number, p.what.event.key};
     ledger_.track(number, origin);
     write(names_.row_key('o', number), origin);
   }
-  ++limiter_->dead_letters;
+  ++limiter_->messages;
 }
 
 // ---- periodic reminders -------------------------------------------------------------------------
@@ -357,7 +347,6 @@ void partition::give_up(pending_delivery& p, errc code, bool begun, std::string 
   if (p.past.tries < limiter_->spec.retry.max_attempts) {
     touch();
     store_letter(++state_.last, p, code, begun, why);
-    limit_letters();
     p.past.tries = limiter_->spec.retry.max_attempts;
   }
   if (kills_process) end_search(p.number, true);

@@ -51,9 +51,8 @@ void partition::open() {
     at = found.messages.erase(at);
   }
   *failed_ = std::move(found.failed);
-  letters_.load(std::move(found.dead_letters));
-  limiter_->dead_letters += letters_.size();
-  limiter_->messages += schedule_.size();
+  letters_ = std::move(found.dead_letters);
+  limiter_->messages += size();
   record_.will_change();
   schemas_.open();
   skip_used_numbers();
@@ -72,7 +71,6 @@ void partition::open() {
     else if (!is_commit_full()) erase(row.key);  // otherwise when it next opens
   }
   load_streams(found.notes);
-  expire_letters();
   update_gauges();
   here_.push(new event_node<resume_partition>({}));  // delivers once this turn is committed
 }

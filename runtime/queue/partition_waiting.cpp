@@ -60,7 +60,7 @@ std::vector<message_location> partition::locate_messages(const queue_call& c) co
         add(section::untried, number, engine_.row_of(number), 0);
     });
   if (c.filter.with_dead_letters)
-    visit_section(section::dead, letters_.all(), [&](std::uint64_t number, std::uint32_t died) {
+    visit_section(section::dead, letters_, [&](std::uint64_t number, std::uint32_t died) {
       add(section::dead, number, names_.letter_key(number, died), 0);
     });
   return found;

@@ -527,3 +527,16 @@ TEST_CASE(
   REQUIRE(outgoing.size() == 2);
   CHECK(outgoing[0].causes.back().at - outgoing[0].failing_since > 9'000);
 }
+
+TEST_CASE("the dead letters of an inbox count towards its backlog until they are dropped") {
+  failing_site s{{1s, 1s, 1}};
+  s.spec.inbox.capacity = 32;
+  s.start();
+  for (int i = 0; i < 40; ++i, s.run.advance(1s)) (void)s.tell("ann", "bob", {"bad"});
+  CHECK(s.queue(inbox).dead < 40);
+  CHECK(mentions(s.tell("ann", "bob", {"good"}), "has reached its `capacity`"));
+
+  s.queue(inbox, site::verb::drop);
+  s.run.advance(5s);
+  CHECK(s.tell("ann", "bob", {"good"}));
+}

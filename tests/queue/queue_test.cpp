@@ -398,7 +398,7 @@ TEST_CASE("one key whose actor is not to be had holds up no other") {
   CHECK(s.until([&] { return handled() == 300; }, 120s));
 }
 
-TEST_CASE("an event that is too old is a dead letter, and that is deleted after as long again") {
+TEST_CASE("an event that is too old is a dead letter, and that stays until it is dropped") {
   works<job> w{{.time_to_live = 10s}};
   w.all(verb::pause);
   w.put({1});
@@ -408,26 +408,47 @@ TEST_CASE("an event that is too old is a dead letter, and that is deleted after 
   CHECK(w.today.log.empty());
   CHECK(w.all(verb::look).dead == 1);
   w.put({2});
-  w.run.advance(11min);
-  CHECK(w.all(verb::look).dead == 0);
-  CHECK(w.value("coppice_queue_letters_deleted_total") == 1);
+  w.run.advance(1h);
+  CHECK(w.all(verb::look).dead == 1);
+  CHECK(w.value("coppice_queue_letters_deleted_total") == 0);
 }
 
-TEST_CASE("of too many dead letters the oldest is deleted, and counted") {
-  works<paid> w{
-      {.retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 1}, .capacity = 64}};
-  w.today.next.assign(65, how::fails);
-  for (int i = 1; i <= 65; ++i) {
-    w.put({"a", i});
-    w.run.advance(1s);
-  }
-  CHECK(w.all(verb::look).dead == 64);
-  CHECK(w.value("coppice_queue_letters_deleted_total") == 1);
+TEST_CASE("dead letters count towards the capacity, also after a restart") {
+  service s;
+  verb remedy = verb::drop;
+  SUBCASE("on one node") {}
+  SUBCASE("until their retry succeeds") { remedy = verb::retry; }
+  SUBCASE("in a cluster") { s.join_cluster(); }
+  diary today;
+  today.next.assign(64, how::fails);
+  ref<paid> queue;
+  const auto build = [&](children& top) {
+    queue = top.queue<paid>({.id = "jobs", .retry = {1s, 1s, 1}, .capacity = 64},
+                            top.add<worker<paid>>("worker", &today));
+  };
+  const auto enqueue = [&] {
+    const result<done> outcome = s.run.ask(queue, paid{"a", 1}, 5s);
+    s.run.advance(300ms);
+    return outcome ? "done" : outcome.error().message();
+  };
+  s.plant(build);
+  for (int i = 0; i < 64; ++i) REQUIRE(enqueue() == "done");
+  CHECK(enqueue().contains("`capacity` of 64 messages and dead letters"));
+  s.stop();
+  s.plant(build);
+  CHECK(enqueue().starts_with("limit"));
+  CHECK(s.metric("dead") == 64);
+
+  s.command(remedy);
+  s.run.advance(1s);
+  today.next.assign(64, how::fails);
+  for (int i = 0; i < 64; ++i) REQUIRE(enqueue() == "done");
+  CHECK(enqueue().starts_with("limit"));
 }
 
-TEST_CASE("a retry of all dead letters takes more than one commit holds, also into a full queue") {
+TEST_CASE("a retry of all dead letters takes more than one commit holds, also in a full queue") {
   works<text> w{
-      {.retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 1}, .capacity = 128}};
+      {.retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 1}, .capacity = 228}};
   w.today.next.assign(100, how::fails);
   for (int i = 0; i < 100; ++i) REQUIRE(w.put({i, std::string(100'000, 'x')}) == "done");
   w.run.run_until_idle();

@@ -115,7 +115,6 @@ TEST_CASE("without write marks, an index misses the changes of a build that lack
 
 TEST_CASE("without one of its rules, a job for queues loses messages" *
           doctest::skip(seeds::replaying())) {
-  CHECK(finds(&fault_switches::evict_only_when_full, "/d/", 1));
   CHECK(finds(&fault_switches::keep_waiting_in_block, "/e/", 3,
               [](const plan& p) { return p.limits.block_gaps == 1; }));
   CHECK(finds(&fault_switches::keep_shared_rows, "/archive/", 1));
@@ -126,7 +125,6 @@ TEST_CASE("without one of its rules, a job that reads a wrong clock loses data" 
   const auto is_ahead = [](const plan& p) { return p.is_one_clock_ahead; };
   CHECK(finds(&fault_switches::check_clock_for_entries, "m/shelves%2Frecent/", 5, is_ahead));
   CHECK(finds(&fault_switches::check_clock_for_keys, "deleted from i/", 5, is_ahead));
-  CHECK(finds(&fault_switches::check_clock_for_letters, "/d/", 5, is_ahead));
   CHECK(finds(&fault_switches::adopt_swept_reminders, "deleted from w/", 53, is_ahead));
   CHECK(some_seed_fails_without(&fault_switches::age_tombstones, loses_young_tombstone));
 }

@@ -39,33 +39,6 @@ class wallet : public durable<cents, top_up> {
   cents on(const top_up&) { return {++change().count}; }
 };
 
-struct hopeless_job {
-  static constexpr std::string_view name = "clocks.hopeless_job";
-  int number = 0;
-  using reply = done;
-};
-class failing_worker : public actor<hopeless_job> {
- public:
-  result<done> on(const hopeless_job&) { return error{errc::failed, "it never works"}; }
-};
-
-/// All have the same key, and so the same partition.
-struct hopeless_order {
-  static constexpr std::string_view name = "clocks.hopeless_order";
-  int customer = 0;
-  static constexpr auto key = &hopeless_order::customer;
-  using reply = done;
-};
-class failing_clerk : public actor<hopeless_order> {
- public:
-  result<done> on(const hopeless_order&) { return error{errc::failed, "it never works"}; }
-};
-ref<hopeless_order> hopeless_orders(children& top) {
-  const auto clerk = top.add<failing_clerk>({.id = "clerk"});
-  return top.queue<hopeless_order>(
-      {.id = "orders", .retry = {.max_attempts = 1}, .time_to_live = 1h}, clerk);
-}
-
 struct token {
   std::uint64_t term = 0;
 };
@@ -262,99 +235,6 @@ TEST_CASE("a node without peers keeps idempotency keys for an hour after its clo
   CHECK(metrics::value(bank.run.system(), "coppice_clock_jumps_total") == 1);
   bank.run.advance(11min);
   CHECK(stored_replies(store) == 0);
-}
-
-TEST_CASE("partitions whose dead letters expire together divide the pages") {
-  testing::memory_store store{{.max_latency = 2ms, .batching = testing::store_batching{}}};
-  lone_node<ref<hopeless_job>> shop{
-      &store, [](children& top) {
-        const auto worker = top.add<failing_worker>({.id = "worker"});
-        return top.queue<hopeless_job>(
-            {.id = "jobs", .retry = {.max_attempts = 1}, .time_to_live = 5min}, worker);
-      }};
-  for (int i = 0; i < 1'600; ++i) shop.run.ask(shop.to, hopeless_job{}).value();
-  shop.run.advance(1min);
-  std::vector<std::size_t> rows;  // of each commit
-  store.records().before_write = [&rows](const store::change& c) {
-    rows.push_back(c.pieces.size());
-  };
-  shop.run.advance(10min);
-  store.records().before_write = nullptr;
-  CHECK(metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",
-                       {{"queue", "jobs"}}) == 1'600);
-  // The last partitions have the pages to themselves, so only the first half counts.
-  rows.resize(rows.size() / 2);
-  REQUIRE(rows.size() > 35);
-  CHECK(std::ranges::max(rows) < 70);  // a letter has two
-}
-
-TEST_CASE("the only partition with expired letters gets whole pages, within etcd's limit") {
-  for (const std::size_t row_limit : {0U, 100U}) {
-    testing::memory_store store;
-    lone_node<ref<hopeless_order>> shop{&store, hopeless_orders};
-    detail::background_work::of(detail::core_of(shop.run.system())).limit_changes(0, row_limit);
-    for (int i = 0; i < 400; ++i) shop.run.ask(shop.to, hopeless_order{}).value();
-    shop.run.advance(59min);
-    std::size_t most_rows = 0;
-    store.records().before_write = [&most_rows](const store::change& c) {
-      most_rows = std::max(most_rows, c.pieces.size());
-    };
-    shop.run.advance(1h);
-    store.records().before_write = nullptr;
-    CHECK(metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",
-                         {{"queue", "orders"}}) == 400);
-    if (row_limit == 0) CHECK(most_rows > 200);
-    else CHECK(most_rows == row_limit);
-  }
-}
-
-TEST_CASE("a node that starts with its clock ahead deletes no dead letter for five minutes") {
-  testing::memory_store store;
-  {
-    lone_node<ref<hopeless_order>> earlier{&store, hopeless_orders};
-    earlier.run.ask(earlier.to, hopeless_order{}).value();
-    earlier.run.advance(1s);
-  }
-  constexpr auto clock_error = 8 * 24h;
-  lone_node<ref<hopeless_order>> shop{&store, hopeless_orders, clock_error};
-  const auto deleted = [&shop] {
-    return metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",
-                          {{"queue", "orders"}});
-  };
-  shop.run.advance(295s);
-  CHECK(deleted() == 0);
-  SUBCASE("and keeps it if the clock is corrected") {
-    shop.jump(-clock_error);
-    shop.run.advance(30min);
-    CHECK(deleted() == 0);
-  }
-  SUBCASE("and then believes its clock") {
-    shop.run.advance(20s);
-    CHECK(deleted() == 1);
-  }
-}
-
-TEST_CASE("dead letters outlast a clock that is ahead for a while") {
-  testing::memory_store store;
-  lone_node<ref<hopeless_job>> shop{
-      &store, [](children& top) {
-        const auto worker = top.add<failing_worker>({.id = "worker"});
-        return top.queue<hopeless_job>(
-            {.id = "jobs", .retry = {.max_attempts = 1}, .time_to_live = 2h}, worker);
-      }};
-  const auto deleted = [&shop] {
-    return metrics::value(shop.run.system(), "coppice_queue_letters_deleted_total",
-                          {{"queue", "jobs"}});
-  };
-  shop.run.ask(shop.to, hopeless_job{}).value();
-  shop.run.advance(1s);
-  shop.jump(24h);
-  shop.run.advance(30min);
-  shop.jump(-24h);
-  shop.run.advance(30min);
-  CHECK(deleted() == 0);
-  shop.run.advance(2h);
-  CHECK(deleted() == 1);
 }
 
 TEST_CASE("terms rise as a cluster grows, shrinks and renames its singleton, whatever the clocks") {

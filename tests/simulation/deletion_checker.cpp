@@ -359,7 +359,7 @@ class deletion_checker::review {
     if (kind == "e") return why_block_shrinks(at, old, {});
     if (kind == "i")
       return after(partition + "e/" + number).empty() ? "erased block index" : nullptr;
-    if (kind == "d") return why_dead_letter(at, partition, old);
+    if (kind == "d") return why_dead_letter(at, old);
     if (kind == "t") {
       for (const auto& [key, value] : writes_)
         if (!value.empty() && key.starts_with(partition + "d/" + number))
@@ -376,7 +376,7 @@ class deletion_checker::review {
     return kind == "p" ? "erased position" : nullptr;
   }
 
-  const char* why_dead_letter(const key_parts& at, const string& partition, string_view old) {
+  const char* why_dead_letter(const key_parts& at, string_view old) {
     const string_view message = message_in(packed_value::of(old)[1].text);
     for (const string_view block : new_blocks_)
       for (const auto& [number, body] : messages_in(block))
@@ -388,23 +388,7 @@ class deletion_checker::review {
       if (cause[2].number == std::to_underlying(coppice::errc::timeout) &&
           is_acknowledged(at[1], message))
         return "acknowledged dead letter";  // by a late success
-    const auto declared = model_.queues.find(at[1]);
-    const auto [capacity, time_to_live] =
-        declared == model_.queues.end() ? deletion_model::queue{} : declared->second;
-    if (has_passed(from_hex(at[5]) * 1'000, time_to_live)) return "expired dead letter";
-
-    // An eviction takes the oldest letter of a partition that has more than its share.
-    constexpr std::uint64_t partitions = 32;
-    if (model_.max_dead_letters && model_.max_dead_letters(at[1]) <= capacity) return nullptr;
-    std::size_t letters = 0;
-    for (const auto& [key, value] : rows_before(partition + "d/")) {
-      ++letters;
-      const bool is_new = before(at.whole).empty();
-      if (key < at.whole && !is_new && !after(string{key}).empty()) return nullptr;
-    }
-    for (const auto& [key, value] : writes_)
-      if (!value.empty() && key.starts_with(partition + "d/")) ++letters;
-    return letters > capacity / partitions ? "trimmed dead letter" : nullptr;
+    return nullptr;
   }
 
   deletion_checker& checker_;

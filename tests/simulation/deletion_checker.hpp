@@ -22,18 +22,11 @@ struct deletion_model {
     std::uint64_t max_entries = 0;
     std::chrono::milliseconds max_age{0};
   };
-  struct queue {
-    std::uint64_t capacity = 1'000'000;
-    std::chrono::milliseconds time_to_live = std::chrono::days{7};
-  };
   std::map<std::string, journal> journals{};  ///< by `<group>/<name>`; the others have no limit
-  std::map<std::string, queue> queues{};  ///< the others have the default limits
 
   /// Whether the consumer has succeeded with these encoded fields. Null: the simulation checks that
   /// end to end, so any removal of a message that is not a reminder counts as an acknowledgement.
   std::function<bool(std::string_view queue, std::string_view fields)> was_handled{};
-  /// An upper bound of the queue's dead letters, also of uncommitted ones. Null: there is none.
-  std::function<std::uint64_t(std::string_view queue)> max_dead_letters{};
 
   // What an operator has asked for:
   std::set<std::string> dropped_letters{};  ///< prefixes of their keys

@@ -242,7 +242,6 @@ class experiment {
                 .send_burst = [](milliseconds) {}},
                verbose} {
     seen_.run = &nodes_.run;
-    nodes_.deletions.model.queues[s.queue.id] = {s.queue.capacity, s.queue.time_to_live};
   }
 
   /// Says which work was starved; empty if none was.

@@ -20,7 +20,6 @@
 
 #include <doctest/doctest.h>
 
-#include <set>
 
 namespace topology {
 namespace {
@@ -35,18 +34,6 @@ struct outcome {
   }
 };
 
-/// The log does not name the message of a deleted dead letter, so only the number of lost messages
-/// can be checked. Its later copies, if any, have given up their position too.
-void excuse_deleted_letters(std::size_t deleted, violations& found) {
-  std::set<std::size_t> lost;
-  for (const violation& v : found)
-    if (v.kind == violation_kind::lost && v.text.starts_with('#')) lost.insert(message_in(v.text));
-  if (deleted == 0 || lost.size() > deleted) return;
-  std::erase_if(found, [](const violation& v) {
-    return v.kind == violation_kind::lost || v.kind == violation_kind::reordered;
-  });
-}
-
 outcome play(const plan& p, bool verbose = false) {
   deployment chain{p, verbose};
   check_placement(chain.nodes);
@@ -60,7 +47,6 @@ outcome play(const plan& p, bool verbose = false) {
   for (const violations& unsafe : {safety_checker{p, seen}.check(found.empty()),
                                    outbox_safety_checker{p, seen}.check(found.empty())})
     found.insert(found.end(), unsafe.begin(), unsafe.end());
-  if (p.may_delete_dead_letters()) excuse_deleted_letters(chain.nodes.deleted_dead_letters, found);
   return {found, chain.run.digest()};
 }
 

@@ -121,7 +121,7 @@ class delivery_limiter {
   std::atomic<bool> has_warned_of_numbers{false};
 
   // Totals over this node's partitions.
-  std::atomic<std::uint64_t> messages{0}, dead_letters{0};
+  std::atomic<std::uint64_t> messages{0};  ///< with the dead letters
   metric_series &waiting, &awaiting_retry, &in_flight, &dead, &paused;
   metric_series &enqueued, &handled, &failures, &deleted, &refused;
 

@@ -4,7 +4,6 @@
 #include <coppice/runtime/durable/detail/persister.hpp>
 #include <coppice/runtime/queue/detail/blame_token.hpp>
 #include <coppice/runtime/queue/detail/block_log.hpp>
-#include <coppice/runtime/queue/detail/dead_letter_index.hpp>
 #include <coppice/runtime/queue/detail/delivery_ledger.hpp>
 #include <coppice/runtime/queue/detail/delivery_limiter.hpp>
 #include <coppice/runtime/queue/detail/early_delivery.hpp>
@@ -38,7 +37,6 @@
 namespace coppice::detail {
 
 class failed_messages;
-class paced_job;
 class partition_loader;
 struct dead_event;
 struct stream_table;
@@ -106,7 +104,6 @@ class partition final : private persister::commit_hook {
   class commit_end;
   class late_listener;
   class move_check;
-  class expired_page;
   class shard_adoption;
   class shard_watch;
   struct delivery_outcome {
@@ -223,7 +220,11 @@ class partition final : private persister::commit_hook {
   std::size_t max_foreign_bytes() const;
 
   // The queue's size limit: partition_admission.cpp.
+  /// What counts towards the capacity.
+  std::size_t size() const noexcept { return schedule_.size() + letters_.size(); }
   bool take_room();
+  /// A message or a dead letter has left the partition.
+  void free_room();
   void refresh_quota(const store::record& sizes);
   void watch_quota();
   void publish_size();
@@ -283,16 +284,13 @@ class partition final : private persister::commit_hook {
   void make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why);
   void store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
                     std::string why);
-  void limit_letters();
   void acknowledge(std::uint64_t number);
   void finish(const pending_delivery& p);
-  /// Deletes and counts the dead letters that have exceeded their time to live.
-  void expire_letters();
   void settle_permanently(std::uint64_t number, std::uint64_t receiver = 0);
   /// Returns the key of the letter's row, which the caller has to erase.
   [[nodiscard]] std::string remove_letter(std::uint64_t number);
   /// `content`: null if the letter has not been read.
-  void delete_letter(std::uint64_t number, const char* why, const dead_event* content = nullptr);
+  void delete_letter(std::uint64_t number, const dead_event* content = nullptr);
   /// If the letter is a one-time reminder, enqueues the message that removes it from its actor.
   void cancel_reminder_in(const dead_event& letter);
   bool requeue_letter(dead_event& letter);
@@ -314,8 +312,8 @@ class partition final : private persister::commit_hook {
   delivery_ledger ledger_{schedule_, state_.last};
   block_log engine_;
   schema_table schemas_{state_.shapes, limiter_->event_schema};
-  dead_letter_index letters_;
-  std::shared_ptr<paced_job> letter_expiry_;  ///< set between two pages of expired letters
+  /// The dead letters by number, with the times of their deaths in seconds since 1970.
+  std::map<std::uint64_t, std::uint32_t> letters_;
   const std::unique_ptr<failed_messages> failed_;
   std::unique_ptr<partition_loader> loader_;  ///< until the partition is open
 

@@ -55,8 +55,6 @@ struct fault_switches {
   bool trim_only_excess = true;  ///< an append deletes no entry within `max_entries`
   bool check_clock_for_entries = true;  ///< only a trusted clock expires a journal's entries
   bool check_clock_for_keys = true;  ///< only a trusted clock expires idempotency keys
-  bool check_clock_for_letters = true;  ///< only a trusted clock expires dead letters
-  bool evict_only_when_full = true;  ///< dead letters are evicted only beyond the capacity
   bool keep_waiting_in_block = true;  ///< a rewritten block keeps its waiting messages
   bool adopt_swept_reminders = true;  ///< a reminder that is too far ahead moves to its inbox
   bool recheck_filled_rows = true;  ///< a fill reads a record again after it has written its row

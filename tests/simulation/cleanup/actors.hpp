@@ -20,7 +20,6 @@ struct history {
   std::set<std::uint64_t> erased_lives{};
   std::multiset<std::string> keys_being_erased{};  ///< by operators; a failed command stays
   std::set<std::pair<std::string, std::uint64_t>> handled{};  ///< queues and messages
-  std::uint64_t unhandled_jobs = 0;
   std::map<std::string, int> rings{};  ///< by shelf
 };
 
@@ -184,7 +183,7 @@ class shelf : public durable<State, edit, touch, ring> {
         return deliver(*this, own_group<touch>(*this),
                        touch{++seen_.last_id, std::to_string(slot)});
       case action::start_jobs:
-        for (int i = 0; i <= slot; ++i, ++seen_.unhandled_jobs)
+        for (int i = 0; i <= slot; ++i)
           deliver(*this, find_group<job>(*this, "jobs"), job{++seen_.last_id});
         return;
       case action::erase:
@@ -221,7 +220,7 @@ class worker : public actor<interleaved<job>> {
     auto working = pause(j.id % 3 == 0 ? 150ms : 1ms);
     co_await working;
     if (j.id % 4 == 0 || (j.id % 5 == 0 && failed_.insert(j.id).second)) co_return fail("jammed");
-    if (seen_.handled.emplace(queue_, j.id).second && queue_ == "jobs") --seen_.unhandled_jobs;
+    seen_.handled.emplace(queue_, j.id);
     co_return done{};
   }
 

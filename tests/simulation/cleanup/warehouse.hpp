@@ -26,11 +26,9 @@ class warehouse {
     deletion_model& model = nodes_.deletions.model;
     model.journals["shelves/log"] = {.max_entries = log_entries};
     model.journals["shelves/recent"] = {.max_age = recent_age};
-    model.queues["jobs"] = {jobs_queue().capacity, jobs_queue().time_to_live};
     model.was_handled = [this](std::string_view queue, std::string_view fields) {
       return seen_.handled.contains({std::string{queue}, packed_value::of(fields)[0].number});
     };
-    model.max_dead_letters = [this](std::string_view) { return seen_.unhandled_jobs; };
   }
   ~warehouse() { nodes_.deletions.on_change = nullptr; }
   warehouse(const warehouse&) = delete;
@@ -117,7 +115,6 @@ class warehouse {
   /// row.
   void plant_leftovers() {
     const std::string partition = "q/jobs/" + std::to_string(run_.any(32));
-    ++seen_.unhandled_jobs;
     records_.write({partition + "/o/0000000010000000", 0, "\x92\x01\x01"});
     records_.write({partition + "/p/0000000010000001", 0, "\x93\xa1s\x01\x01"});
     records_.write({"o/jobs/00/0000000000000001/000001/shelves/0", 0, "damaged"});
@@ -137,8 +134,7 @@ class warehouse {
   }
   queue_options jobs_queue() const {
     queue_options spec = queue_named("jobs");
-    spec.time_to_live = plan_.seed % 2 == 0 ? 2s : 20s;  // so its letters expire, or are evicted
-    spec.capacity = 32;
+    spec.time_to_live = plan_.seed % 2 == 0 ? 2s : 20s;  // so that messages expire
     return spec;
   }
 

@@ -37,13 +37,7 @@ class deployment {
     for (const stage& s : p.stages) {
       if (s.broker_partitions > 0) nodes.add_broker(s.id, s.broker_partitions);
       model.journals[s.id + "/log"] = {.max_entries = kept_rows};
-      model.queues[s.queue.id] = {s.queue.capacity, s.queue.time_to_live};
-      model.queues[s.id + ".inbox"] = s.broker_partitions > 0
-                                          ? model.queues[s.queue.id]
-                                          : deletion_model::queue{s.group.inbox.capacity};
     }
-    for (const subscription_plan& s : p.subscriptions)
-      model.queues[s.queue.id] = {s.queue.capacity, s.queue.time_to_live};
   }
 
   /// Sends a message with a random key, unless the process is down or paused.

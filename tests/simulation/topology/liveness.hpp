@@ -26,6 +26,7 @@ class liveness_checker {
     eventually(violation_kind::unreachable, 1min, [this] { return unreachable_partition(); });
     if (found_.empty()) drain_queues();  // before any request activates a sender again
     target_.shared.misbehaving = false;
+    if (found_.empty() && letters_that_fill_a_queue() > 0) retry_dead_letters();
     for (std::size_t node = 0; node < plan_.nodes && found_.empty(); ++node)
       eventually(violation_kind::unreachable, backlog_time(),
                  [&] { return refused_message(node); });
@@ -35,7 +36,7 @@ class liveness_checker {
       eventually(violation_kind::needless_refusal, 0ms, [this] { return needless_refusal(); });
       finish_all_work();
     }
-    if (found_.empty() && !pending_reminder_.empty() && target_.nodes.deleted_dead_letters == 0)
+    if (found_.empty() && !pending_reminder_.empty())
       found_.push_back({violation_kind::lost, pending_reminder_});
     eventually(violation_kind::unreachable, 1min, [this] { return unreadable_subscriber(); });
     if (found_.empty())
@@ -164,9 +165,23 @@ class liveness_checker {
     return false;
   }
 
+  /// Such a queue blocks its senders until an operator retries the letters. 0: there is none.
+  std::uint64_t letters_that_fill_a_queue() {
+    for (const queue_info& q : queues_) {
+      if (q.most >= queue_options{}.capacity || !rows_.exists(q)) continue;
+      if (const auto r = ask_queue(q.first_node, q, verb::look); r.dead >= q.most) return r.dead;
+    }
+    return 0;
+  }
+
   /// If the last stage is too slow for the attempt timeout, the queue must drain once it is fast.
   void drain(const queue_info& q, std::uint64_t& dead) {
-    eventually(violation_kind::backlog, backlog_time(), [&] { return backlog_in(q, dead); });
+    eventually(violation_kind::backlog, backlog_time(), [&] {
+      const problem backlog = backlog_in(q, dead);
+      const std::uint64_t letters = backlog.empty() ? 0 : letters_that_fill_a_queue();
+      dead += letters;
+      return letters > 0 ? problem{} : backlog;
+    });
     if (found_.empty() || found_.back().kind != violation_kind::backlog ||
         target_.shared.skips_work || !has_relay_that_always_times_out())
       return;

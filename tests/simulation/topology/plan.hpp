@@ -126,14 +126,6 @@ struct plan : environment {
                     s.group.inbox.capacity < inbox_options{}.capacity;
            });
   }
-  /// Whether a queue may delete dead letters, because they are too many or too old.
-  bool may_delete_dead_letters() const {
-    return std::any_of(stages.begin(), stages.end(), [](const stage& s) {
-      return s.queue.capacity < queue_options{}.capacity ||
-             s.group.inbox.capacity < inbox_options{}.capacity ||
-             s.queue.time_to_live < queue_options{}.time_to_live;
-    });
-  }
   /// A handler that takes this long may time out, or be killed by a graceful shutdown.
   milliseconds shortest_timeout() const {
     milliseconds shortest = attempt_timeout;

@@ -122,7 +122,6 @@ class service {
   /// Tell it the application's limits before the first start.
   deletion_checker deletions{store, [this] { return run.now() + trusted_lead_; }};
   std::map<std::string, memory_topic> topics;  ///< by queue
-  std::size_t deleted_dead_letters = 0;  ///< according to the log
 
  private:
   struct process {
@@ -145,9 +144,6 @@ class service {
       loggers_[n.index()].muted = true;
       app.on_end(n.index());
       processes_[n.index()] = {};
-    };
-    o.on_log = [this](testing::simulated_node&, const std::string& line) {
-      deleted_dead_letters += line.find("a dead letter is deleted") != std::string::npos;
     };
     if (verbose) o.tell = [](const std::string& line) { std::puts(line.c_str()); };
     return o;
