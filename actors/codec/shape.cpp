@@ -143,10 +143,8 @@ class comparison {
   maybe_text alternatives() {
     for (std::size_t i = 1;; ++i) {
       if (auto why = inside("alternative " + std::to_string(i))) return why;
-      const bool here = mine_.take('|'), there = theirs_.take('|');
-      const std::string count = std::to_string(i) + (i == 1 ? " alternative" : " alternatives");
-      if (here != there) return differ(here ? count : "more", there ? count : "more");
-      if (here) return std::nullopt;
+      if (mine_.next() == '|' || theirs_.next() == '|')
+        return rest(mine_, false, '|') && rest(theirs_, false, '|') ? std::nullopt : nonsense();
       if (!take(',')) return nonsense();
     }
   }
@@ -160,7 +158,7 @@ class comparison {
         if (here != there && keys_ > 0)
           return differ(here ? count : "more", there ? count : "more");
         more_there_ = more_there_ || !there;
-        if (!rest(mine_, first) || !rest(theirs_, first)) return nonsense();
+        if (!rest(mine_, first, '}') || !rest(theirs_, first, '}')) return nonsense();
         return std::nullopt;
       }
       if (!first && !take(',')) return nonsense();
@@ -168,9 +166,9 @@ class comparison {
     }
   }
 
-  /// Fields that the other one does not know.
-  bool rest(cursor& of, bool first) {
-    for (; !of.take('}'); first = false) {
+  /// Fields or alternatives that the other one does not know.
+  bool rest(cursor& of, bool first, char end) {
+    for (; !of.take(end); first = false) {
       if (!first && !of.take(',')) return false;
       comparison itself{*this, of};
       if (itself.values()) return false;

@@ -95,7 +95,7 @@ field_name_check name_check_for(const schema& own) {
 std::string schema_conflict(stored_schema stored, const schema& own) {
   if (!stored.event.empty() && stored.event != own.event)
     return "it was stored as the event '" + std::string{stored.event} + "', not '" +
-           std::string{own.event} + "'; retry it with a build that expects that name";
+           std::string{own.event} + "'; deploy a build that expects that name";
   if (stored.shape == own.shape && stored.names == own.names) return {};
   const shape_match match = match_versions(own.readable().shape, stored.shape);
   if (!is_well_formed(stored.shape)) return "a type has changed: " + match.missing_version;

@@ -104,6 +104,16 @@ void stored_turns::reschedule(stored_request* x, std::int64_t early_by, std::int
   owner_.end(new deferred_reply<stored_message>{x, done{}});
 }
 
+namespace {
+
+/// No handler has run, and the inbox keeps the message for another build.
+error unreadable(const cell& here, std::string why) {
+  return error_access::declined(error{
+      errc::invalid, cause_of_kind(cause_kind::unreadable_event, std::move(why), here.path())});
+}
+
+}  // namespace
+
 running_message stored_turns::unpack(stored_request* x, const event_type& event,
                                      const schema& own) {
   cell& here = owner_.here();
@@ -138,10 +148,7 @@ running_message stored_turns::unpack(stored_request* x, const event_type& event,
     }
     why = from.failure() ? from.failure() : "it is damaged";
   }
-  answer(x, error{errc::invalid,
-                  cause_of_kind(cause_kind::unreadable_event,
-                                "the event '" + message.event + "' cannot be read: " + why,
-                                here.path())});
+  answer(x, unreadable(here, "the event '" + message.event + "' cannot be read: " + why));
   return {};
 }
 
@@ -162,9 +169,8 @@ void stored_turns::upgrade_reminder(stored_message& fired, const event_type& eve
 }
 
 void stored_turns::refuse_unknown(stored_request* x) {
-  answer(x, error{errc::invalid,
-                  "this build of the actor does not accept the event '" + x->value.event + "'",
-                  owner_.here().path()});
+  answer(x, unreadable(owner_.here(), "this build of the actor does not accept the event '" +
+                                          x->value.event + "'"));
 }
 
 void stored_turns::answer(stored_request* x, result<done> outcome) {

@@ -49,8 +49,8 @@ class unknown_fields::extractor {
       const auto same = stored.find(known.rbegin()->first);
       return same != stored.end() && has_appended_fields(same->second, known.rbegin()->second);
     }
-    if (theirs.parts.size() > mine.parts.size()) return true;
-    for (std::size_t i = 0; i < theirs.parts.size(); ++i)
+    if (theirs.is_struct() && theirs.parts.size() > mine.parts.size()) return true;
+    for (std::size_t i = 0; i < std::min(theirs.parts.size(), mine.parts.size()); ++i)
       if (has_appended_fields(theirs.parts[i], mine.parts[i])) return true;
     return false;
   }

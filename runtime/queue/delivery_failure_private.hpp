@@ -30,7 +30,7 @@ inline void count_if_newly_unreadable(const cell& where, const retry_record& pas
     count_if_unreadable(where, why);
 }
 
-/// Records a delivery that has used an attempt, cannot be read, or was answered with `retry_later`.
+/// Records a delivery that has used an attempt, is damaged, or was answered with `retry_later`.
 /// Any other that no consumer has taken is at most the consumer's refusal. `where`: a partition or
 /// a broker bridge.
 inline void record_delivery_failure(delivery_limiter& queue, const cell& where,

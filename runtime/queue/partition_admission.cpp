@@ -58,8 +58,8 @@ result<done> partition::enqueue(std::uint32_t key, const char* wrong) {
   return admit(key, other, body);
 }
 
-/// When the message is due, it is delivered if it only has additional fields. Otherwise it becomes
-/// a dead letter, which a build that can decode it may retry.
+/// When the message is due, it is delivered if it only has additional fields. Otherwise it waits
+/// for a build that can decode it, or becomes a dead letter if it is no event at all.
 result<done> partition::enqueue(const queue_stray& e) {
   if (e.fields.size() > std::min(max_uncommitted_bytes, max_foreign_bytes()))
     return refuse(error{errc::invalid, "the message is too large: it has " +

@@ -6,6 +6,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/shape_tree_private.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/queue/delivery_failure_private.hpp>
@@ -165,25 +166,22 @@ void partition::deliver(std::unique_ptr<pending_delivery> owned) {
   if (known.due == 0 && p.is_activity() && p.delay_restart()) return;
   if (!schemas_.contains(e.shape) || e.body.empty())
     return reject(p, "the stored event is damaged");
-  if (!e.caller.empty() && !policy_->results())
-    return reject(p,
-                  "it is an activity, but this build has a queue with its id; retry it with a "
-                  "build that has the activity");
   const schema_table::verdict& verdict = schemas_.verdict_on(e.shape);
-  if (!verdict.conflict.empty()) return reject(p, "it cannot be read: " + verdict.conflict);
+  if (!verdict.conflict.empty() && !is_well_formed(schemas_.at(e.shape).shape))
+    return reject(p, "it cannot be read: " + verdict.conflict);
+  if (!e.caller.empty() && !policy_->results())
+    return await_other_build(p, "it is an activity, but this build has a queue with its id");
+  if (!verdict.conflict.empty())
+    return await_other_build(p, "it cannot be read: " + verdict.conflict);
   // Without names an inserted field looks like an appended one.
-  if (verdict.newer && schemas_.at(e.shape).names.empty()) {
-    constexpr const char* why =
-        "it has fields that this build does not know, and waits for a newer build";
-    if (!failed_->is_extra(p.number)) record_failure({failure_type::postponed, here_, why});
-    return retry_later(p, {retry_decision::kind::postpone, errc::later}, false, why);
-  }
+  if (verdict.newer && schemas_.at(e.shape).names.empty())
+    return await_other_build(
+        p, "it has fields that this build does not know, and waits for a newer build");
   reader from = bounded_reader(e.body);
   request* const what = decode_delivery(e, from);
-  if (!what)
-    return reject(p, std::string{limiter_->event_schema.with_all_versions ? "it cannot be read: "
-                                                                          : "it is damaged: "} +
-                         from.failure());
+  if (!what && !bounded_reader(e.body).skip())
+    return reject(p, std::string{"it is damaged: "} + from.failure());
+  if (!what) return await_other_build(p, std::string{"it cannot be read: "} + from.failure());
   // An activity is ordered by its caller, whatever the key of its event is.
   if (e.caller.empty()) p.route = policy_->route(*what, e.key);
   if (p.route.conflict) {

@@ -100,9 +100,9 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p.number);
   std::string text = why ? to_string(why) : std::string{};
   if (p.is_for_successor(code, why)) return p.leave_to_successor(text);
-  if (!begun && p.is_activity() &&
+  if ((!begun || (p.answer && p.answer->final_stage() == request_stage::declined)) &&
       (code == errc::unknown_event || find_cause(cause_kind::unreadable_event, why)))
-    return reject(p, std::move(text));  // the worker's node runs another build
+    return await_other_build(p, std::move(text));
   // The message is not to blame if the handler has passed on the refusal of its own request, or
   // if the crash of another handler has interrupted it.
   if (begun && limiter_->spec.retry.max_attempts > 1 &&
@@ -202,6 +202,21 @@ void partition::retry_later(pending_delivery& p, retry_decision how, bool begun,
   store_retry(p, how, pause);
 }
 
+/// The message blocks its key, and uses no attempt. It is not counted among the queue's failures,
+/// or a deployment would be rolled back because its old nodes cannot read the new messages.
+void partition::await_other_build(pending_delivery& p, std::string why) {
+  const cause_ptr reason = p.answer ? p.answer->type->event->wire->failure(p.answer)
+                                    : cause_of_kind(cause_kind::unreadable_event, why);
+  if (failed_->is_extra(p.number)) {
+    count_if_newly_unreadable(here_, p.past, reason);
+  } else {
+    count_if_unreadable(here_, reason);
+    record_failure({policy_->sweep() ? failure_type::reminder : failure_type::delivery, here_,
+                    name(errc::invalid), reason});
+  }
+  retry_later(p, {retry_decision::kind::postpone, errc::invalid}, false, std::move(why));
+}
+
 void partition::store_retry(pending_delivery& p, retry_decision how, tick delay) {
   block_writer own;
   own.add(p.what.event);
@@ -268,23 +283,14 @@ bool partition::take_late_success(pending_delivery& p) {
 
 // ---- making dead letters ------------------------------------------------------------------------
 
-/// The build may be rolled back. An activity therefore keeps waiting, because no operator could
-/// retry it once its caller has the failure. So does a message that was not yet due.
+/// A message that was not yet due keeps waiting, because the build may be rolled back.
 void partition::reject(pending_delivery& p, std::string why) {
-  using kind = retry_decision::kind;
-  const bool is_extra = failed_->is_extra(p.number);
-  const cause_ptr reason = p.answer ? p.answer->type->event->wire->failure(p.answer)
-                                    : cause_of_kind(cause_kind::unreadable_event, why);
-  if (is_extra) {
-    count_if_newly_unreadable(here_, p.past, reason);
-  } else {
-    record_delivery_failure(
-        *limiter_, here_,
-        {{kind::dead_letter, errc::invalid}, reason, policy_->sweep() != nullptr});
-  }
-  if (is_extra || p.is_activity())
-    retry_later(p, {kind::postpone, errc::invalid}, false, std::move(why));
-  else make_dead_letter(p, errc::invalid, false, std::move(why));
+  if (failed_->is_extra(p.number)) return await_other_build(p, std::move(why));
+  record_delivery_failure(*limiter_, here_,
+                          {{retry_decision::kind::dead_letter, errc::invalid},
+                           cause_of_kind(cause_kind::unreadable_event, why),
+                           policy_->sweep() != nullptr});
+  make_dead_letter(p, errc::invalid, false, std::move(why));
 }
 
 void partition::overtake_letters(std::uint32_t key, std::uint64_t number) {

@@ -54,8 +54,8 @@ TEST_CASE("a difference is told by where it stands, with what stands here and th
   CHECK(difference("{?i}", "{i}") == "field 1: an optional value here, an integer there");
   CHECK(difference("{|i,s|}", "{|i,b|}") ==
         "alternative 2 of field 1: a text here, a boolean there");
-  CHECK(difference("{|i,s|}", "{|i,s,b|}") == "field 1: 2 alternatives here, more there");
-  CHECK(difference("{|i,s,b|}", "{|i,s|}") == "field 1: more here, 2 alternatives there");
+  CHECK(difference("{|i,s|}", "{|i,b,s|}") ==
+        "alternative 2 of field 1: a text here, a boolean there");
   CHECK(difference("{[i;4]}", "{[i;5]}") == "field 1: 4 elements here, 5 elements there");
   CHECK(difference("{[i;4]}", "{[i]}") == "field 1: an array here, a sequence there");
   CHECK(difference("{(i)}", "{[i]}") == "field 1: a set here, a sequence there");
@@ -115,4 +115,12 @@ TEST_CASE("mutated shapes are compared or refused") {
   }
   MESSAGE("20000 mutated shapes, " << compatible << " compatible");
   CHECK(compatible > 0);
+}
+
+TEST_CASE("a variant may have alternatives appended, which are no unknown fields") {
+  CHECK_FALSE(coppice::detail::shapes_differ("{|i,s|,b}", "{|i,s,{|b,f|}|,b}"));
+  CHECK_FALSE(coppice::detail::shapes_differ("{|i,|s,b||,b}", "{|i|,b}"));
+  CHECK_FALSE(coppice::detail::has_more_fields("{|i,s,b|}", "{|i,s|}"));
+  CHECK(coppice::detail::shapes_differ("{|i,s|,b}", "{|i,s,b|,i}"));
+  CHECK(coppice::detail::shapes_differ("{|i,s|}", "{|i,s,|}"));
 }

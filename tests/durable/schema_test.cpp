@@ -115,6 +115,14 @@ TEST_CASE("unknown fields of nested structs are written back beside this build's
   CHECK(unknown->merged().names == stored<newest>().names);
 }
 
+TEST_CASE("an appended alternative is no conflict, and does not hinder keeping unknown fields") {
+  using two = std::variant<int, original>;
+  using three = std::variant<int, original, renamed>;
+  CHECK(conflict<both<two, original>, both<three, original>>().empty());
+  CHECK(conflict<both<three, original>, both<two, original>>().empty());
+  CHECK(unknown_in<both<two, original>>(both<three, appended>{}));
+}
+
 TEST_CASE("unknown fields without names are refused: they may have been inserted") {
   CHECK_FALSE(
       unknown_fields::extract({"{i,i,i}", {}}, bytes_of(inserted{}), schema_of<original>()));

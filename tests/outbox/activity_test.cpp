@@ -242,9 +242,9 @@ TEST_CASE_FIXTURE(checkout, "after an attempt that may have run, a failure is no
     expected = errc::crashed;
     answer = [](const std::string&) -> receipt { throw std::runtime_error{"a bug"}; };
   }
-  SUBCASE("it replies too late") {
+  SUBCASE("it replies after the last attempt has timed out") {
     expected = errc::timeout;
-    work = 15s;
+    work = 1min;
   }
   SUBCASE("it asks for retries until the time to live has passed") {
     answer = [](const std::string&) { return retry_later("no response"); };
@@ -272,6 +272,14 @@ TEST_CASE_FIXTURE(checkout, "after an attempt that may have run, a failure is no
   crash_and_start();
   CHECK(results_after(1min) == "visa: failed;");
   CHECK(attempts.size() == before);
+}
+
+TEST_CASE_FIXTURE(checkout, "a reply after the attempt timeout becomes the activity's result") {
+  work = 15s;
+  start();
+  pay("ann", {"visa"});
+  CHECK(results_after(1min) == "visa: paid visa;");
+  CHECK(attempts.size() == 2);
 }
 
 TEST_CASE_FIXTURE(checkout, "an activity that has never reached its worker is `not_executed`") {

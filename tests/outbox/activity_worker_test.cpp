@@ -134,8 +134,8 @@ TEST_CASE_FIXTURE(warehouse, "a node that may be held back stores work, and deli
 TEST_CASE_FIXTURE(warehouse, "when an activity replaces a queue, its messages are applied once") {
   start();
   REQUIRE(run.ask(adds, add{"nails"}));
-  run.advance(5s);
-  REQUIRE(queue("adds").aside == 1);  // it was applied after its timeout
+  run.advance(1'500ms);
+  REQUIRE(queue("adds").aside == 1);  // it is applied after its timeout, when the queue has stopped
   has_queue = false;
   start();
   run.advance(11min);

@@ -38,6 +38,13 @@ struct unkeyed {
   std::string order, owner;
   using reply = done;
 };
+struct retyped {
+  static constexpr std::string_view name = "shop.refund";
+  std::string order;
+  std::vector<int> owner{};
+  static constexpr auto key = &retyped::order;
+  using reply = done;
+};
 /// Differs from `by_owner` in its name only.
 struct purchase {
   static constexpr std::string_view name = "shop.purchase";
@@ -249,12 +256,9 @@ TEST_CASE("a queue whose id is reused for another event keeps the messages for t
   upgrade s;
   s.fill<by_owner>(5);
   s.consume<purchase>();
-  s.queue("refunds", verb::retry);
-  s.run.advance(10s);
   CHECK(s.applied.empty());
-  CHECK(s.letters_say("refunds", "stored as the event 'shop.refund', not 'shop.purchase'"));
+  CHECK(s.waits_because("refunds", "stored as the event 'shop.refund', not 'shop.purchase'"));
   s.consume<by_owner>();
-  s.retry("refunds");
   CHECK(s.applied == all_under("ann", 5));
 }
 
@@ -269,11 +273,11 @@ TEST_CASE("a subscription that has moved to another topic does not handle the ol
     s.entry<by_owner>() = top.topic<by_owner>("refunds");
     top.subscribe("billing", s.entry<by_owner>(), top.keyed<book<by_owner>>("books", s.all()));
   });
-  REQUIRE(s.run.ask(s.entry<purchase>(), purchase{"bought", "ann"}));
+  REQUIRE(s.run.ask(s.entry<purchase>(), purchase{"bought", "bob"}));
   REQUIRE(s.run.ask(s.entry<by_owner>(), by_owner{order(0), "ann"}));
   s.run.advance(10s);
   CHECK(s.applied == all_under("ann", 1));
-  CHECK(s.letters_say("billing", "'shop.purchase'"));
+  CHECK(s.waits_because("billing", "'shop.purchase'"));
 }
 
 TEST_CASE("outbox rows that a later build adopts keep their event's name and key") {
@@ -281,7 +285,7 @@ TEST_CASE("outbox rows that a later build adopts keep their event's name and key
   s.deploy_clerks<by_order>([](children& top) { return top.queue("refunds", ref<by_order>{}); });
   s.leave_outbox_rows(5);
   s.consume<purchase>();
-  CHECK(s.letters_say("refunds", "'shop.refund'"));
+  CHECK(s.waits_because("refunds", "'shop.refund'"));
   s.consume<by_owner>();
   s.queue("refunds", verb::retry);
   s.run.advance(10s);
@@ -311,6 +315,40 @@ TEST_CASE("a delivered message whose key has changed reaches its new actor when 
   CHECK(s.letters_say("books.inbox", "its `key` is 'ann' in this build"));
   s.retry("books.inbox");
   CHECK(s.applied == all_under("ann", 5));
+}
+
+TEST_CASE("a message that an inbox's receiver cannot take waits for a build that can") {
+  const group_options spec{.id = "books", .inbox = {.retry = quick}};
+  upgrade s;
+  const auto first = [&](children& top) { return top.keyed<book<by_owner>>(spec, s.all()); };
+  s.deploy_clerks<by_owner>(first);
+  s.leave_outbox_rows(5);
+  SUBCASE("it has no handler") {
+    s.deploy_clerks<purchase>(
+        [&](children& top) { return top.keyed<book<purchase>>(spec, s.all()); });
+  }
+  SUBCASE("a field has another type") {
+    s.deploy([&](children& top) { top.keyed<book<retyped>>(spec, s.all()); });
+  }
+  s.run.advance(1min);
+  CHECK(s.queue("books.inbox").waiting == 5);
+
+  s.deploy_clerks<by_owner>(first);
+  s.run.advance(10s);
+  CHECK(s.applied == all_under("ann", 5));
+}
+
+TEST_CASE("a message that no build reads becomes a dead letter after its time to live") {
+  upgrade s;
+  s.fill<by_owner>(1);
+  s.deploy([](children& top) {
+    top.queue<purchase>({.id = "refunds", .retry = quick, .time_to_live = 2min},
+                        top.add<closed_desk<purchase>>("desk"));
+  });
+  s.run.advance(1min);
+  CHECK(s.queue("refunds").waiting == 1);
+  s.run.advance(1min);
+  CHECK(s.letters_say("refunds", "time to live"));
 }
 
 TEST_CASE("a keyed actor's reminder is kept while a singleton has its group's id") {
@@ -418,10 +456,9 @@ TEST_CASE("the stored names of events keep their format and their meaning") {
     s.store.records().write({key, 0, value});
   }
   s.consume<purchase>();
-  CHECK(s.queue("refunds").dead == 2);
-  CHECK(s.letters_say("refunds", "'shop.refund'"));
+  CHECK(s.queue("refunds").waiting == 2);
+  CHECK(s.waits_because("refunds", "'shop.refund'"));
   s.consume<by_owner>();
-  s.retry("refunds");
   CHECK(s.applied == all_under("ann", 2));
 }
 

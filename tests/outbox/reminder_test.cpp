@@ -242,15 +242,12 @@ TEST_CASE_FIXTURE(failing_alarms, "a one-time reminder ends with its dead letter
   CHECK(queue("accounts.inbox").waiting == 0);
 }
 
-TEST_CASE_FIXTURE(failing_alarms, "a one-time reminder ends when its dead letter is evicted") {
+TEST_CASE_FIXTURE(failing_alarms, "the dead letters of reminders stay beyond the capacity") {
   spec.inbox.capacity = 32;
   crash_and_start();
   for (const std::string& name : numbered(34)) set(10ms, name);
-  CHECK(queue("accounts.inbox").dead == 32);
-  CHECK(queue("accounts.inbox", verb::letters).letters.size() == 32);
-  CHECK_FALSE(has("0"));
-  CHECK_FALSE(has("1"));
-  CHECK(has("2"));
+  CHECK(queue("accounts.inbox", verb::letters).letters.size() == 34);
+  CHECK(has("0"));
 }
 
 TEST_CASE_FIXTURE(failing_alarms, "dropping dead letters spares replaced and periodic reminders") {

@@ -53,6 +53,13 @@ struct site {
       if (letter.causes.back().why.find(part) == std::string::npos) return false;
     return !letters.empty();
   }
+  /// Whether some message of the queue awaits a retry with a cause that contains `part`.
+  bool waits_because(const std::string& id, std::string_view part) {
+    for (const auto& [key, row] : store.records().all())
+      if (key.starts_with("q/" + id + '/') && key.contains("/t/") && row.value.contains(part))
+        return true;
+    return false;
+  }
 
   coppice::testing::executor run;
   coppice::testing::memory_store store{{.max_latency = 2ms}};

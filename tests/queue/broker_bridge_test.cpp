@@ -228,7 +228,7 @@ TEST_CASE("other producers cannot force more than 100 traces per second") {
   CHECK(seen->all.size() == 100);
 }
 
-TEST_CASE("what cannot be read is a dead letter") {
+TEST_CASE("what no build can read is a dead letter") {
   queue_stage<job> s;
   s.begin();
   std::string why;
@@ -239,10 +239,6 @@ TEST_CASE("what cannot be read is a dead letter") {
   SUBCASE("a text of somebody else") {
     s.source->next.events = {{3, false, "\xa5hello"}};
     why = "it cannot be read: it is not an event of this queue";
-  }
-  SUBCASE("another one") {
-    s.source->next.events = {{3, false, "\xa3{s}\x91\xa5hello"}};
-    why = "it cannot be read: a type has changed: field 1: an integer here, a text there";
   }
   SUBCASE("damaged") {
     s.source->next.events = {{3, false, "\xa3{i}\x91"}};
@@ -260,10 +256,14 @@ TEST_CASE("what cannot be read is a dead letter") {
   CHECK(letters == 1);
 }
 
-TEST_CASE("what a newer build can read waits for it in the store") {
+TEST_CASE("what another build can read waits for it in the store") {
   queue_stage<job> s;
   s.begin();
-  s.source->next.events = {{3, false, "\xa5{i,i}\x92\x07\x08"}};
+  SUBCASE("more fields") { s.source->next.events = {{3, false, "\xa5{i,i}\x92\x07\x08"}}; }
+  SUBCASE("another type") { s.source->next.events = {{3, false, "\xa3{s}\x91\xa5hello"}}; }
+  SUBCASE("a wider integer") {
+    s.source->next.events = {{3, false, "\xa3{i}\x91\xce\xff\xff\xff\xff"}};
+  }
   s.run.advance(1s);
   CHECK(s.source->confirmed == std::vector<std::uint64_t>{3});
   CHECK(s.handled.empty());
@@ -286,7 +286,7 @@ TEST_CASE("the field names beside a broker's message decide whether it is read")
   s.run.advance(1s);
   REQUIRE(s.handled.size() == 1);
   CHECK(s.handled.front().number == 7);
-  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 1);
+  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_aside", {{"queue", "jobs"}}) == 1);
 }
 
 TEST_CASE("a broker's message names its event, and is not handled as another one") {
@@ -299,7 +299,7 @@ TEST_CASE("a broker's message names its event, and is not handled as another one
   s.run.advance(1s);
   REQUIRE(s.handled.size() == 1);
   CHECK(s.handled.front().number == 7);
-  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 1);
+  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_aside", {{"queue", "jobs"}}) == 1);
 }
 
 TEST_CASE("a bare message names no event, and a named message is not taken for a bare one") {
@@ -312,7 +312,7 @@ TEST_CASE("a bare message names no event, and a named message is not taken for a
   s.run.advance(1s);
   REQUIRE(s.handled.size() == 1);
   CHECK(s.handled.front().text == "foreign");
-  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 1);
+  CHECK(coppice::metrics::value(s.run.system(), "coppice_queue_aside", {{"queue", "jobs"}}) == 1);
 }
 
 TEST_CASE("a broker's messages that wait for a slow consumer are each handled once") {

@@ -220,12 +220,16 @@ TEST_CASE("a durable consumer applies a record once") {
   for (int round = 0; round < 2; ++round, keyed = false) {
     CAPTURE(keyed);
     topic_stage s;
-    s.start_durable({.retry = {100ms, 100ms, 1}, .attempt_timeout = 1s}, keyed);
+    const coppice::queue_options spec{.retry = {100ms, 100ms, 1}, .attempt_timeout = 1s};
+    s.start_durable(spec, keyed);
     // Two are applied after their timeouts: one from the broker, and one from the store.
     s.plan.work = {{"a1", 1'500ms}, {"a2", 1'500ms}};
     s.plan.failures["a3"] = 1;
     s.topic.drops_commits = true;
     s.produce({"a1", "a2", "a3"});
+    REQUIRE(s.until([&s] { return s.metric("dead") == 1; }));
+    s.stop();  // the queue stops first, and misses the late success
+    s.start_durable(spec, keyed);
     s.run.advance(5s);
     s.produce({"a4", "b1"});
     s.run.advance(1s);

@@ -127,7 +127,7 @@ void choose_options(scenario& s, random_source& random) {
   vary(s.books, random, rarity);
   make_valid_for_keys(s.books);
   if (!s.uses_inbox()) vary(s.queue, random, rarity);
-  // No dead letter is deleted, and a message that a build lacks the handler for becomes one soon.
+  // No message expires, and one whose key has changed becomes a dead letter soon.
   s.queue.time_to_live = ten_years;
   s.queue.capacity = s.books.inbox.capacity = queue_options{}.capacity;
   s.queue.retry = s.books.inbox.retry = {random.pick({100ms, 1'000ms}), 2s, random.pick({2u, 4u})};

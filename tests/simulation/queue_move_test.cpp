@@ -3,10 +3,12 @@
 #include "changing_cluster.hpp"
 
 #include <coppice/actors/metrics.hpp>
+#include <coppice/runtime/queue/outbox.hpp>
 #include <coppice/runtime/queue/queue.hpp>
 
 #include <algorithm>
 #include <map>
+#include <variant>
 
 using namespace changing;
 
@@ -169,4 +171,118 @@ TEST_CASE("a success from another node counts after its request's deadline") {
   c.run.advance(10s);
   CHECK(dead() == 0);
   CHECK(runs.begun.at(1) == 1);
+}
+
+// ---- deployments that change the event ----------------------------------------------------------
+
+namespace {
+
+using two_kinds = std::variant<int, std::string>;
+using three_kinds = std::variant<int, std::string, bool>;
+
+template <class Detail>
+struct order_event {
+  static constexpr std::string_view name = "queue_move.order_event";
+  int order = 0, number = 0;
+  Detail detail{};
+  static constexpr auto key = &order_event::order;
+  using reply = done;
+};
+/// It has no `downgrade`.
+struct migrated_event {
+  static constexpr std::string_view name = "queue_move.order_event";
+  int order = 0, number = 0;
+  std::string detail{};
+  static constexpr auto key = &migrated_event::order;
+  using reply = done;
+
+  static constexpr int schema_version = 2;
+  using previous_version = order_event<two_kinds>;
+  static migrated_event upgrade(const previous_version& old) { return {old.order, old.number}; }
+};
+/// Each one holds the alternative that `two_kinds` lacks.
+struct third_kind_event {
+  static constexpr std::string_view name = "queue_move.order_event";
+  int order = 0, number = 0;
+  three_kinds detail{true};
+  static constexpr auto key = &third_kind_event::order;
+  using reply = done;
+};
+
+struct projected {
+  std::map<int, std::vector<int>> numbers;  ///< by order
+  bool is_up = true;
+};
+template <class E>
+class projection : public actor<E> {
+ public:
+  explicit projection(projected* to) : to_(*to) {}
+  result<done> on(const E& e) {
+    if (!to_.is_up) return retry_later("the database is down");
+    to_.numbers[e.order].push_back(e.number);
+    return done{};
+  }
+
+ private:
+  projected& to_;
+};
+
+constexpr int orders = 10;
+struct place_order {
+  static constexpr std::string_view name = "queue_move.place_order";
+  int order = 0;
+  static constexpr auto key = &place_order::order;
+  using reply = done;
+};
+struct order_state {
+  int events = 0;
+};
+template <class E>
+class order : public durable<order_state, place_order> {
+ public:
+  explicit order(ref<E> events) : events_(std::move(events)) {}
+  done on(const place_order& p) {
+    deliver(*this, events_, E{p.order, change().events++});
+    return {};
+  }
+
+ private:
+  ref<E> events_;
+};
+
+template <class E>
+ref<place_order> add_shop(children& top, projected* seen) {
+  const ref<E> events = top.queue<E>({.id = "events", .role = "host", .retry = {1s, 2s, 3}},
+                                     top.add<projection<E>>("projection", seen));
+  return top.keyed<order<E>>({.id = "orders", .role = "host"}, events);
+}
+
+}  // namespace
+
+TEST_CASE_TEMPLATE("events are handled in order while a build with a changed event is deployed",
+                   New, order_event<three_kinds>, third_kind_event, migrated_event) {
+  projected seen;
+  SUBCASE("while the consumer works") {}
+  SUBCASE("with a backlog") { seen.is_up = false; }
+  bool is_new = false;
+  cluster_with<ref<place_order>> c{{}, [&](children& top, std::size_t) {
+                                     return is_new ? add_shop<New>(top, &seen)
+                                                   : add_shop<order_event<two_kinds>>(top, &seen);
+                                   }};
+  c.start();
+  int sent = 0;
+  c.repeat(50ms, [&] { c.begin(0, place_order{sent++ % orders}); });
+  c.run.advance(1s);
+  is_new = true;
+  c.restart_hosts();
+  c.end_load();
+  seen.is_up = true;
+  c.run.advance(10s);
+
+  int handled = 0;
+  for (const auto& [order, numbers] : seen.numbers) {
+    handled += static_cast<int>(numbers.size());
+    CHECK(std::ranges::is_sorted(numbers));
+  }
+  CHECK(handled == sent);
 }

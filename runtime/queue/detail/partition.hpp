@@ -277,7 +277,9 @@ class partition final : private persister::commit_hook {
   void retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why);
   /// Writes the retry record, and ends the delivery.
   void store_retry(pending_delivery& p, retry_decision how, tick delay);
-  /// This build cannot deliver the event.
+  /// The build of this node or of the consumer cannot read the message, and another one may.
+  void await_other_build(pending_delivery& p, std::string why);
+  /// No build can deliver the message as it is stored, so it becomes a dead letter.
   void reject(pending_delivery& p, std::string why);
   void overtake_letters(std::uint32_t key, std::uint64_t number);
   /// Turns the event into a dead letter, or an activity into a failure for its caller.
