@@ -28,7 +28,7 @@ constexpr std::string_view all_paths =
     "/api/groups, /api/queues, /api/letters, /api/queue, /api/kill, /api/stop, /api/restart, "
     "/api/topics, /api/topic, /api/state/list, /api/state/get, /api/mode, /api/cut, /api/crashes, "
     "/api/catalog, /api/accept, /api/state/migrate, /api/state/erase, "
-    "/api/waiting, /api/waiting/retry, /api/state/find, /api/state/pending, "
+    "/api/waiting, /api/waiting/retry, /api/waiting/drop, /api/state/find, /api/state/pending, "
     "/api/quarantine, /api/tail, /health/identity, /api/drain and /api/undrain";
 
 json::object as_object(const health_report& health) {
@@ -144,6 +144,7 @@ response api::operator()(const request& asked) {
       {"GET", "/api/waiting", false,
        [](auto& me, const auto& r) { return show_waiting(me.node, r); }},
       {"POST", "/api/waiting/retry", false, with_audit<retry_waiting>},
+      {"POST", "/api/waiting/drop", false, with_audit<drop_waiting>},
       {"GET", "/api/topics", false, [](auto& me, const auto&) { return report_topics(me.node); }},
       {"POST", "/api/topic", false, with_audit<change_topic>},
       {"POST", "/api/mode", false, with_audit<set_mode>},

@@ -45,7 +45,8 @@ class actor_tail;
 /// - `POST /api/queue` `{"queue":"hooks","action":"retry","number":"17"}`: puts a letter in again;
 ///   `drop` deletes it. Without a number: all. `pause` and `resume`: whether events are handed out.
 /// - `GET /api/waiting?queue=hooks&key=ann`: a page of waiting messages. `POST /api/waiting/retry`
-///   `{"queue":"hooks","key":"ann"}` retries those that have failed.
+///   `{"queue":"hooks","key":"ann"}` retries those that have failed. `POST /api/waiting/drop`
+///   `{"queue":"hooks","number":"17"}` makes one a dead letter.
 /// - `GET /api/topics`: topics and their subscriptions. `POST /api/topic`
 ///   `{"topic":"bids","subscription":"mail","action":"unsubscribe"}`: one step of a removal.
 /// - `POST /api/state/list` `{"group":"pages","prefix":"a","after":"ab","limit":"100"}`: a page of
@@ -391,7 +392,7 @@ class node_view {
   virtual result<void> erase_state(const std::string& group, const std::string& key,
                                    bool only_reloads) = 0;
 
-  /// `action` is `retry`, `drop`, `pause` or `resume`.
+  /// `action` is `retry`, `drop`, `drop_waiting`, `pause` or `resume`.
   virtual result<queue_change> apply_to_queue(const std::string& queue, const std::string& action,
                                               std::uint64_t number) = 0;
   /// A page of waiting messages. With a `number`, that message and its payload.

@@ -42,6 +42,7 @@ struct collected {
     if (one.oldest != 0) all.oldest = all.oldest ? std::min(all.oldest, one.oldest) : one.oldest;
     ++all.lanes;
     all.overtaken += one.overtaken;
+    all.refusal += one.refusal;
     std::ranges::move(one.located, std::back_inserter(all.located));
     for (detail::queue_letter& l : one.letters) {
       l.number = detail::letter_number(l.number, lane);

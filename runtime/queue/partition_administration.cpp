@@ -123,6 +123,8 @@ bool partition::is_busy() const noexcept {
 
 std::optional<store::look> partition::question(const queue_call& c) {
   using enum queue_call::verb;
+  if (c.what == drop_waiting && schedule_.find(c.number))
+    return store::look{row_of_message(c.number)};
   const bool takes_letters = c.what == retry || (c.what == drop && policy_->sweep());
   if (c.what == letter || (takes_letters && c.number != 0)) {
     const std::string first = names_.row_key('d', c.number);
@@ -138,6 +140,10 @@ std::optional<store::look> partition::question(const queue_call& c) {
 std::optional<store::look> partition::read(const queue_call& c, const store::record& found,
                                            store::look last, queue_report& to) {
   using enum queue_call::verb;
+  if (c.what == drop_waiting) {
+    drop_message(c.number, last.key, found.value, to);
+    return std::nullopt;
+  }
   for (const store::piece& row : found.rows) {
     dead_event l;
     if (!read_value(row.value, l)) continue;

@@ -60,6 +60,7 @@ struct partition::pending_delivery : waiting {
   partition_policy::routing route;
   std::uint64_t follows = 0, follower = 0;  ///< its neighbours in a run; 0: there is none
   bool follows_failure = false;  ///< its predecessor in the run has failed
+  bool has_permit = true;  ///< false: an operator has taken the message out of the schedule
   bool is_stalled = false;  ///< it has given up its permit
   std::uint32_t consumer_shard = 0;  ///< as a bit of `shard_set::stalled`; 0: it is unknown
   std::string consumer_key;  ///< set if `consumer_shard` is

@@ -120,6 +120,38 @@ std::optional<std::uint64_t> partition_schedule::take(tick now) {
   return number;
 }
 
+/// `e` is the first of its key. False: it is neither deliverable nor delayed.
+bool partition_schedule::stop_waiting(std::uint64_t number, event& e) {
+  if (std::exchange(e.is_fresh, false)) {
+    while (fresh_ != all_.end() && !fresh_->second.is_fresh) ++fresh_;
+    return true;
+  }
+  if (later_.erase({tick{e.due}, number}) > 0) return true;
+  const auto of = receivers_.find(e.receiver);
+  if (!ready_.contains(number)) return of != receivers_.end() && of->second.waiting.erase(number);
+  remove_ready(number);
+  if (of != receivers_.end()) of->second.is_offered = false;
+  return true;
+}
+
+bool partition_schedule::take_out(std::uint64_t number) {
+  event& e = all_.at(number);
+  if (e.is_following || (e.next != 0 && all_.at(e.next).is_following)) return false;
+  const auto previous =
+      std::ranges::find(all_, number, [](const auto& each) { return each.second.next; });
+  if (previous != all_.end()) {
+    previous->second.next = e.next;
+    if (e.next == 0) last_[e.key] = previous->first;
+    e.key = no_key;
+    e.next = 0;
+  } else if (!stop_waiting(number, e)) {
+    return false;
+  }
+  ++in_flight_;
+  if (e.receiver != no_receiver) ++receivers_[e.receiver].in_flight;
+  return true;
+}
+
 std::uint32_t partition_schedule::run_length(std::uint64_t number) const noexcept {
   return find(number)->streak / streak_per_follower;
 }

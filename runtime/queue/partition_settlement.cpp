@@ -179,7 +179,8 @@ void partition::finish(const pending_delivery& p) {
   failed_->erase(p.number);
   end_search(p.number, true);
   free_room();
-  limiter_->leave(here_.now(), delivery_limiter::outcome::answered, p.probe, random_());
+  if (p.has_permit)
+    limiter_->leave(here_.now(), delivery_limiter::outcome::answered, p.probe, random_());
 }
 
 /// The message will not be delivered under this number again.

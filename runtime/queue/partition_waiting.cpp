@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What a partition does for operators about its waiting messages: it locates them, retries them
-// before they are due, and reports one that keeps failing.
+// before they are due, drops them, and reports one that keeps failing.
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/actors/detail/failure_account_private.hpp>
@@ -64,6 +64,33 @@ std::vector<message_location> partition::locate_messages(const queue_call& c) co
       add(section::dead, number, names_.letter_key(number, died), 0);
     });
   return found;
+}
+
+// ---- dropping -----------------------------------------------------------------------------------
+
+std::string partition::row_of_message(std::uint64_t number) const {
+  return schedule_.find(number)->due != 0 ? names_.row_key('t', number) : engine_.row_of(number);
+}
+
+/// The message becomes a dead letter, so that the operator can take the decision back.
+void partition::drop_message(std::uint64_t number, const std::string& key, const std::string& row,
+                             queue_report& to) {
+  const partition_schedule::event* const known = schedule_.find(number);
+  if (!known) return;
+  pending_delivery p{*this, number, false};
+  p.has_permit = false;
+  if (known->due != 0) read_value(row, p.past);
+  p.what.bytes = std::make_shared<const std::string>(known->due != 0 ? p.past.event : row);
+  const bool is_read =
+      key == row_of_message(number) && block_reader{p.what.bytes}.find(number, p.what.event);
+  if (is_read && period_of(p) != 0) {
+    to.refusal = "it is a periodic reminder, which only its actor can cancel";
+  } else if (!is_read || !schedule_.take_out(number)) {
+    to.refusal = "it is being delivered; repeat the command when that attempt has ended";
+  } else {
+    make_dead_letter(p, errc::stopped, false, "it was dropped by `coppice queue drop --waiting`");
+    ++to.changed;
+  }
 }
 
 // ---- extra retries ------------------------------------------------------------------------------

@@ -282,6 +282,21 @@ TEST_CASE_FIXTURE(checkout, "a reply after the attempt timeout becomes the activ
   CHECK(attempts.size() == 2);
 }
 
+TEST_CASE_FIXTURE(checkout, "the caller of an activity that an operator drops gets a failure") {
+  answer = [](const std::string&) { return retry_later("no response"); };
+  options.retry = {1h, 1h, 3};
+  start();
+  pay("ann", {"visa"});
+  run.advance(1s);
+  const auto waiting =
+      run.ask(run.system().spawn<queue_office>({.id = "lister"}),
+              queue_question{.queue = "payments", .what = verb::locate, .filter = {.limit = 1}});
+  CHECK(queue("payments", verb::drop_waiting, waiting->located.at(0).at.number).changed == 1);
+  CHECK(results_after(1s) == "visa: failed;");
+  CHECK(only_failure().code() == errc::stopped);
+  CHECK(!only_failure().not_executed());
+}
+
 TEST_CASE_FIXTURE(checkout, "an activity that has never reached its worker is `not_executed`") {
   start();
   stop_cashier();

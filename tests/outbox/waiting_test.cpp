@@ -238,6 +238,87 @@ TEST_CASE("a message has all its attempts after an extra retry, which waits for 
   CHECK(s.queue("jobs").dead == 1);
 }
 
+TEST_CASE("a key goes on when an operator drops the hopeless message before it") {
+  failing_site s;
+  std::string id = "jobs";
+  SUBCASE("in a queue") {}
+  SUBCASE("in an inbox") { id = inbox; }
+  s.start();
+  if (id == inbox) REQUIRE(s.tell("ann", "bob", {"bad", "second"}));
+  else
+    for (const char* const text : {"bad", "second"}) s.enqueue("bob", text);
+  s.run.advance(1s);
+  REQUIRE(s.seen_by("bob").empty());
+
+  const std::uint64_t number = s.page({id}).messages.at(0).number;
+  CHECK(s.queue(id, site::verb::drop_waiting, number).changed == 1);
+  s.run.advance(100ms);
+  CHECK(s.seen_by("bob") == texts{"second"});
+  CHECK(s.queue(id, site::verb::drop_waiting, number).changed == 0);
+
+  s.crash_and_start();
+  s.run.advance(1s);
+  const detail::queue_letter letter = s.queue(id, site::verb::letters).letters.at(0);
+  CHECK(letter.number == number);
+  CHECK(letter.causes.at(0).why.starts_with("it is broken"));
+  s.is_fixed = true;
+  s.queue(id, site::verb::retry, number);
+  s.run.advance(1s);
+  CHECK(s.seen_by("bob") == texts{"second", "bad"});
+}
+
+TEST_CASE("a message can be dropped at any place in its key's order, also while paused") {
+  for (const std::string id : {"jobs", inbox})
+    for (std::ptrdiff_t place = 0; place < 3; ++place) {
+      CAPTURE(id);
+      CAPTURE(place);
+      failing_site s;
+      s.start();
+      REQUIRE(s.tell("ann", "eve", {"opens the inbox"}));
+      s.run.advance(1s);
+      s.queue(id, site::verb::pause);
+      const auto add = [&](const std::string& text) {
+        if (id == inbox) REQUIRE(s.tell("ann", "bob", {text}));
+        else s.enqueue("bob", text);
+        s.run.advance(100ms);
+      };
+      for (const std::string& text : numbered(3)) add(text);
+      const std::uint64_t number = s.page({id}).messages.at(static_cast<std::size_t>(place)).number;
+      CHECK(s.queue(id, site::verb::drop_waiting, number).changed == 1);
+      add("3");
+      s.queue(id, site::verb::resume);
+      s.run.advance(1s);
+      s.queue(id, site::verb::retry);
+      s.run.advance(1s);
+
+      texts expected = numbered(4);
+      std::rotate(expected.begin() + place, expected.begin() + place + 1, expected.end());
+      CHECK(s.seen_by("bob") == expected);
+      CHECK(s.rows("q/" + id + '/') == 0);
+    }
+}
+
+TEST_CASE("a message in flight and a periodic reminder are not dropped") {
+  failing_site s;
+  std::string why = "being delivered";
+  s.start();
+  SUBCASE("in flight") {
+    REQUIRE(s.in_turn("ann", [&s](account& self) {
+      deliver(self, s.accounts, slow_note{"bob", "slow", 5'000});
+    }));
+  }
+  SUBCASE("periodic") {
+    why = "periodic reminder";
+    REQUIRE(s.in_turn("ann", [](account& self) { remind_every(self, "fee", 2s, ring{"bad"}); }));
+  }
+  s.run.advance(3s);
+  const detail::queue_report report =
+      s.queue(inbox, site::verb::drop_waiting, s.only({inbox}).number);
+  CHECK(report.changed == 0);
+  CHECK(report.refusal.contains(why));
+  CHECK(s.queue(inbox).dead == 0);
+}
+
 TEST_CASE("a new build retries each waiting message once, at a bounded rate") {
   failing_site s;
   s.start();

@@ -27,6 +27,11 @@ trouble_letters() {
   curl -sf "http://127.0.0.1:$door/?id=7&url=http://127.0.0.1:$door/" -d hello >/dev/null &&
     until_so sh -c 'coppice queue dead hooks | grep -q "answers 400"'
 }
+# A hook that waits, because its queue is paused.
+trouble_waiting() {
+  coppice queue pause hooks >/dev/null &&
+    curl -sf "http://127.0.0.1:$door/?id=7&url=http://127.0.0.1:$door/" -d hello >/dev/null
+}
 trouble_gone() {
   coppice stop "$1" && until_so sh -c "coppice status --node door | grep -q '$1 left'"
 }

@@ -82,20 +82,22 @@ void queue_subcommands::add_changes() const {
   };
   CLI::App* const retry =
       order("retry", "Enqueues dead letters again as new events, or retries waiting messages now.");
-  CLI::App* const drop = order("drop", "Deletes dead letters.");
+  CLI::App* const drop =
+      order("drop", "Deletes dead letters, or makes a waiting message a dead letter.");
   for (CLI::App* const one : {retry, drop}) {
     one->add_option("number", o->order.number,
-                    "dead letter number, as listed by `coppice queue dead`")
+                    "of a dead letter, or with --waiting of a waiting message")
         ->check(check_message_number);
     one->add_flag("--all", o->order.all, "apply to all dead letters of the queue");
   }
   CLI::Option* const of_waiting = retry->add_flag(
       "--waiting", o->order.waiting,
       "retry waiting messages now, or the one with that number; a failure uses no attempt");
-  retry->get_option("number")->description(
-      "of a dead letter, or with --waiting of a waiting message");
   of_waiting->excludes("--all");
   add_event_key(retry)->needs(of_waiting);
+  drop->add_flag("--waiting", o->order.waiting,
+                 "make the waiting message with that number a dead letter, so that its key goes on")
+      ->excludes("--all");
   drop->add_flag("--yes", o->order.yes, "confirm the deletion; required with --all");
   order("pause", "Pauses delivery; events stay in the queue.");
   order("resume", "Resumes delivery.");

@@ -168,6 +168,19 @@ int retry_waiting(const cluster_config& config, const queue_order& order, const 
               describe);
 }
 
+int drop_waiting(const cluster_config& config, const queue_order& order, const terminal& to) {
+  if (order.number.empty()) {
+    to.err << "name the waiting message by its number; see `coppice queue waiting " << order.queue
+           << "`\n";
+    return exit_usage;
+  }
+  const json::object body{{"queue", order.queue}, {"number", order.number}};
+  return show(first_answer(config, "/api/waiting/drop", json::serialize(body)), false, to,
+              [&order](std::string_view) -> result<std::string> {
+                return order.queue + ": the message " + order.number + " no longer waits\n";
+              });
+}
+
 }  // namespace
 
 result<std::string> queues_table(std::string_view text) {
@@ -281,7 +294,8 @@ int show_waiting(const cluster_config& config, const queue_order& order, bool as
 }
 
 int change_queue(const cluster_config& config, const queue_order& order, const terminal& to) {
-  if (order.waiting) return retry_waiting(config, order, to);
+  if (order.waiting)
+    return (order.action == "drop" ? drop_waiting : retry_waiting)(config, order, to);
   const bool of_letters = order.action == "retry" || order.action == "drop";
   if (of_letters && order.number.empty() != order.all) {
     to.err << "name one dead letter by its number, or all of them with --all"

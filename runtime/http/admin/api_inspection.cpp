@@ -163,6 +163,20 @@ audited_response retry_waiting(node_view& node, posted_body& body) {
                                                {"paused", outcome->paused}}));
 }
 
+audited_response drop_waiting(node_view& node, posted_body& body) {
+  audited_response::attempt what{"waiting/drop", body["queue"]};
+  const auto chosen = waiting_selection_in(body.fields(), {"queue", "number"});
+  if (!chosen || chosen->number == 0) {
+    body.require(false, chosen ? "the request needs a `number`" : chosen.error().why()->what);
+    return audited_response::refused(what, body, R"({"queue":"hooks","number":"17"})");
+  }
+  what.target += ' ' + std::to_string(chosen->number);
+  const auto outcome = node.apply_to_queue(chosen->queue, "drop_waiting", chosen->number);
+  if (!outcome) return audited_response::failed(what, outcome.error());
+  return audited_response::done(what,
+                                as_json({{"queue", chosen->queue}, {"changed", outcome->changed}}));
+}
+
 // ---- state --------------------------------------------------------------------------------------
 
 audited_response list_state(node_view& node, posted_body& body) {

@@ -10,6 +10,7 @@ namespace coppice::http {
 /// Writes an audit record if the request is for one message's event.
 response show_letters(node_view& node, const api::audit& tell, const request& asked);
 response show_waiting(node_view& node, const request& asked);
-audited_route change_queue, retry_waiting, list_state, find_state, get_state, pending_work;
+audited_route change_queue, retry_waiting, drop_waiting, list_state, find_state, get_state,
+    pending_work;
 
 }  // namespace coppice::http

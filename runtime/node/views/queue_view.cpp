@@ -165,14 +165,19 @@ result<http::queue_change> api_view::apply_to_queue(const std::string& queue,
                                                     std::uint64_t number) {
   static const std::map<std::string, verb> verbs{{"retry", verb::retry},
                                                  {"drop", verb::drop},
+                                                 {"drop_waiting", verb::drop_waiting},
                                                  {"pause", verb::pause},
                                                  {"resume", verb::resume}};
   const auto r = ask_queue(queue, verbs.at(action), number);
   if (!r) return r.error();
+  const std::string which = std::to_string(number);
+  if (!r->refusal.empty())
+    return error{errc::running, "the message " + which + " is not dropped: " + r->refusal};
+  if (action == "drop_waiting" && r->changed == 0)
+    return error{errc::not_found, "the queue '" + queue + "' has no waiting message " + which};
   if (number && r->changed == 0)
-    return error{errc::not_found,
-                 "the queue '" + queue + "' has no dead letter " + std::to_string(number) +
-                     (action == "retry" ? "; for a waiting message, add --waiting" : "")};
+    return error{errc::not_found, "the queue '" + queue + "' has no dead letter " + which +
+                                      "; for a waiting message, add --waiting"};
   return http::queue_change{r->changed, r->overtaken, r->paused};
 }
 

@@ -174,6 +174,11 @@ class partition final : private persister::commit_hook {
   std::vector<message_location> locate_messages(const queue_call& c) const;
   /// Returns the number of selected messages that have failed.
   std::uint64_t hasten_retries(const queue_call& c);
+  /// The key of the row that holds a message of the schedule.
+  std::string row_of_message(std::uint64_t number) const;
+  /// `row`: the value of `key`, which was `row_of_message` when it was read.
+  void drop_message(std::uint64_t number, const std::string& key, const std::string& row,
+                    queue_report& to);
   void end_extra_delivery(const pending_delivery& p, errc code, bool begun);
   void pace_extra_retries(tick now);
   void fail_extra_retry(pending_delivery& p, retry_decision how, bool begun, std::string why);

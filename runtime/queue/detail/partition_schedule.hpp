@@ -58,6 +58,10 @@ class partition_schedule {
   /// The next deliverable event. It is in flight until `end`, `retry_at`, `give_back` or `suspend`.
   std::optional<std::uint64_t> take(tick now);
 
+  /// Takes an event out of turn, even behind others with its key. Its only possible outcome is
+  /// `end`. False: it is in flight or suspended.
+  bool take_out(std::uint64_t number);
+
   /// How many events may follow this one, which was just taken, before it has an outcome. Runs grow
   /// slowly, and shrink after a failure or a refusal.
   std::uint32_t run_length(std::uint64_t number) const noexcept;
@@ -119,6 +123,7 @@ class partition_schedule {
   void make_deliverable(std::uint64_t number, const event& e);
   void make_ready(std::uint64_t number);
   void remove_ready(std::uint64_t number);
+  bool stop_waiting(std::uint64_t number, event& e);
   void offer(receiver_state& of);
   void leave_flight(const event& e);
 

@@ -78,6 +78,7 @@ struct queue_report {
   std::uint32_t lanes = 0;  ///< in a combined report, the partitions that have replied
   std::uint64_t overtaken = 0;  ///< among the dead letters that the call has retried
   std::vector<message_location> located{};  ///< in the order of their positions
+  std::string refusal{};  ///< why `drop_waiting` has left a message that exists
 };
 
 struct queue_call {
@@ -90,7 +91,8 @@ struct queue_call {
     pause,
     resume,
     locate,
-    retry_waiting
+    retry_waiting,
+    drop_waiting
   };
 
   static constexpr std::string_view name = "coppice.queue";
