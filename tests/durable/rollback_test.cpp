@@ -105,16 +105,17 @@ TEST_CASE("a queued message is never misread by another build") {
     back.command(service::verb::resume);
     CHECK(back.state_of(1)->sum == 500);
   }
-  SUBCASE("one with swapped fields makes it a dead letter that the right build can retry") {
+  SUBCASE("one with swapped fields leaves it to the right build") {
     {
       build<reordered> wrong{all};
       wrong.command(service::verb::resume);
-      const auto letters = wrong.command(service::verb::letters);
-      REQUIRE(letters.size() == 1);
-      CHECK(letters[0].causes.back().why.find("has moved") != std::string::npos);
+      CHECK(wrong.metric("aside") == 1);
+      CHECK(std::ranges::any_of(wrong.store.all.all(), [](const auto& row) {
+        return row.second.value.contains("has moved");
+      }));
     }
     build<newer> right{all};
-    right.command(service::verb::retry);
+    right.run.advance(2s);
     CHECK(right.state_of(1)->tips == 7);
   }
 }

@@ -227,6 +227,19 @@ TEST_CASE("the attempt timeout runs from the start of the handler") {
   CHECK(p.metric("failures_total") == 2);
 }
 
+TEST_CASE("if waiting in the mailbox counted, a handler within its timeout would use an attempt") {
+  for (const bool is_planted : {false, true}) {
+    const planted_fault fault{is_planted ? &detail::fault_switches::waiting_is_no_attempt
+                                         : nullptr};
+    pipeline p;
+    p.takes = 1'500ms;
+    p.start(target::plain, {.attempt_timeout = 2s});
+    p.put(2);
+    p.run.advance(5s);
+    CHECK(p.metric("failures_total") == (is_planted ? 1 : 0));
+  }
+}
+
 TEST_CASE("a queue that stops withdraws the deliveries that have not started") {
   pipeline p;
   p.takes = 2s;

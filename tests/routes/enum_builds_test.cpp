@@ -104,10 +104,12 @@ TEST_CASE_FIXTURE(queue_shop,
   constexpr retry_options once{5min, 5min, 2};
   ref<job> jobs;
   keyed_ref<refuser<job>> refusers;
-  REQUIRE(serve([&](children& top, http::routes&) {
-            refusers = top.keyed<refuser<job>>({.id = "refusers", .inbox = {.retry = once}});
-            jobs = top.queue<job>({.id = "jobs", .retry = once}, refusers);
-          }) == "");
+  const auto writer = [&](children& top, http::routes&) {
+    refusers = top.keyed<refuser<job>>({.id = "refusers", .inbox = {.retry = once}});
+    jobs = top.queue<job>({.id = "jobs", .retry = once}, refusers);
+  };
+  std::function<void(children&, http::routes&)> reader = writer;
+  REQUIRE(serve(writer) == "");
   REQUIRE(run.ask(jobs, job{}));
   REQUIRE(run.ask(refusers, erase_order{"2"}));
   run.advance(1s);
@@ -115,15 +117,18 @@ TEST_CASE_FIXTURE(queue_shop,
   SUBCASE("the same build") {}
   SUBCASE("a build that has swapped two fields") {
     expected = R"(["1",10,10])";
-    REQUIRE(serve([&](children& top, http::routes&) {
-              top.queue<swapped_job>(
-                  {.id = "jobs", .retry = once},
-                  top.keyed<refuser<swapped_job>>({.id = "refusers", .inbox = {.retry = once}}));
-            }) == "");
+    reader = [&](children& top, http::routes&) {
+      top.queue<swapped_job>(
+          {.id = "jobs", .retry = once},
+          top.keyed<refuser<swapped_job>>({.id = "refusers", .inbox = {.retry = once}}));
+    };
   }
+  REQUIRE(serve(reader) == "");
   CHECK(waiting("jobs") == expected);
   CHECK(has(waiting("refusers.inbox"), expected));
+  REQUIRE(serve(writer) == "");  // only a build that can read them uses up their attempts
   run.advance(15min);
+  REQUIRE(serve(reader) == "");
   CHECK(dead("jobs") == expected);
   CHECK(has(dead("refusers.inbox"), expected));
 }

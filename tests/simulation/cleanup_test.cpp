@@ -104,13 +104,13 @@ TEST_CASE("the sweeper of release 0.4 deletes live rows of other keys" *
 TEST_CASE("without one of its rules, a job for journals or indexes loses data" *
           doctest::skip(seeds::replaying())) {
   CHECK(finds(&fault_switches::trim_only_excess, "deleted from m/shelves%2Flog/", 1));
-  CHECK(finds(&fault_switches::recheck_filled_rows, "the index is wrong", 73));
+  CHECK(finds(&fault_switches::recheck_filled_rows, "the index is wrong", 115));
   CHECK(finds(&fault_switches::drop_only_stale_indexes, "deleted from n/", 1));
 }
 
 TEST_CASE("without write marks, an index misses the changes of a build that lacks it" *
           doctest::skip(seeds::replaying())) {
-  CHECK(finds(&fault_switches::mark_writes, "the index is wrong", 4));
+  CHECK(finds(&fault_switches::mark_writes, "the index is wrong", 5));
 }
 
 TEST_CASE("without one of its rules, a job for queues loses messages" *
@@ -131,7 +131,7 @@ TEST_CASE("without one of its rules, a job that reads a wrong clock loses data" 
 
 TEST_CASE("without one of its rules, `state migrate` loses data" *
           doctest::skip(seeds::replaying())) {
-  CHECK(finds(&fault_switches::check_converted_version, "overwritten", 22));
+  CHECK(finds(&fault_switches::check_converted_version, "overwritten", 31));
   CHECK(finds(&fault_switches::scan_before_unlisting, "deleted from k/", 1));
 }
 

@@ -384,11 +384,14 @@ class deletion_checker::review {
     for (const string& prefix : model_.dropped_letters)
       if (at.whole.starts_with(prefix)) return "erased dead letter";
     const packed_value letter = packed_value::of(old);
-    for (const packed_value& cause : letter[0][4].items)
-      if (cause[2].number == std::to_underlying(coppice::errc::timeout) &&
-          is_acknowledged(at[1], message))
-        return "acknowledged dead letter";  // by a late success
-    return nullptr;
+    const bool has_timed_out = std::ranges::any_of(letter[0][4].items, [](const auto& cause) {
+      return cause[2].number == std::to_underlying(coppice::errc::timeout);
+    });
+    if (!has_timed_out || !is_acknowledged(at[1], message)) return nullptr;
+    const packed_value fields = packed_value::of(message);
+    const bool is_wrapped = at[1].ends_with(".inbox") && fields.items.size() > 5;
+    checker_.acknowledged_letters.emplace_back(is_wrapped ? fields[5].text : message);
+    return "acknowledged dead letter";
   }
 
   deletion_checker& checker_;

@@ -57,6 +57,8 @@ class deletion_checker {
   /// Also sees each change before it is applied. May be null.
   std::function<void(const coppice::store::change&)> on_change;
   std::vector<std::string> findings;
+  /// The encoded events of the dead letters that a late success has removed.
+  std::vector<std::string> acknowledged_letters;
   /// The number of justified deletions, by a phrase such as "trimmed entry".
   std::map<std::string, std::size_t> reasons;
 

@@ -112,6 +112,7 @@ struct history {
   std::vector<execution> executions;  ///< in the order in which they began
   std::vector<delivery_record> deliveries;
   std::vector<dead_letter_record> dead_letters;
+  std::set<std::size_t> late_letters;  ///< messages that were dead letters until a late success
   std::map<std::string, std::vector<received_message>> received;  ///< by subscription
   std::map<std::string, std::set<std::string>> deaths;  ///< the processes, by payload
   violations seen_by_actors;

@@ -56,7 +56,7 @@ class outbox_safety_checker {
 
   /// An actor's committed turns run one after the other, so `deliveries` is in the sender's order.
   void check_order() {
-    std::set<std::size_t> dead, placed{0};
+    std::set<std::size_t> dead = seen_.late_letters, placed{0};
     for (const dead_letter_record& letter : seen_.dead_letters) dead.insert(letter.message);
     std::map<std::string, std::size_t> last;
     for (const execution& e : seen_.executions) {

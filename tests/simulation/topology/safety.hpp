@@ -15,6 +15,7 @@ class safety_checker {
  public:
   safety_checker(const plan& p, const history& seen) : plan_(p), seen_(seen) {
     for (const dead_letter_record& dead : seen.dead_letters) dead_.insert(dead.message);
+    dead_.insert_range(seen.late_letters);
   }
 
   /// `complete`: the queues have drained and all durable state has been read.
