@@ -34,6 +34,7 @@ std::optional<error> prepare_delegation(const cell& from, const cell* to, reques
   x.copy_key_of(original);
   if (const call_mark* const mark = original.mark(); !x.key && mark && !mark->lane.empty())
     x.key = std::make_unique<const request_key>(key_of_delivery(*mark), true);
+  x.for_delivery = original.for_delivery;
   x.seq = original.delegated ? original.seq + 1 : 1;
   const auto refuse = [&from](errc code, std::string why) {
     return error{code, std::move(why), from.path()};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/attempt.hpp>
 
-#include <coppice/actors/detail/cell.hpp>
+#include <coppice/actors/ask.hpp>
 #include <coppice/actors/detail/core.hpp>
 
 #include <algorithm>
@@ -101,6 +101,18 @@ std::uint64_t first_number_of(const call_mark& delivery) noexcept {
 
 std::string key_of_delivery(const call_mark& delivery) {
   return 'q' + std::to_string(first_number_of(delivery)) + '@' + std::string{delivery.lane};
+}
+
+late_reply::late_reply(const waiting& timed_out, const attempt_timer& of, tick until_then)
+    : attempt_(of.attempt_) {
+  attempt_->is_awaited_late_ = true;
+  seq = timed_out.seq;
+  timed_out.here->expect(*this, until_then);
+}
+
+late_reply::~late_reply() {
+  attempt_->is_awaited_late_ = false;
+  drop_answer(*this);
 }
 
 }  // namespace coppice::detail

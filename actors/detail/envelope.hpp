@@ -346,6 +346,8 @@ struct request : traced_node {
   bool remote : 1 = false;  ///< an actor of another node asks
   bool delegated : 1 = false;
   bool one_way : 1 = false;  ///< it is a `one_way_request`
+  /// It is a queue's delivery, or the handler of one has sent it from this node.
+  bool for_delivery : 1 = false;
   request_stage delegated_stage : 3 = request_stage::begun;  ///< see `final_stage`
 
  protected:

@@ -24,14 +24,14 @@ namespace coppice::detail {
 namespace {
 
 /// The limit for bytes that wait for the next commit, which must fit into one message. Beyond it,
-/// as during a store outage, events are refused.
+/// further messages wait in the mailbox.
 constexpr std::size_t max_uncommitted_bytes = std::size_t{8} << 20;
 
 constexpr tick room_poll_ms = 250;
 
 /// Stored: fields are appended.
 struct partition_size {
-  std::uint64_t messages = 0;
+  std::uint64_t messages = 0;  ///< with the dead letters
 };
 
 /// For `event_row::caller`.
@@ -58,8 +58,8 @@ result<done> partition::enqueue(std::uint32_t key, const char* wrong) {
   return admit(key, other, body);
 }
 
-/// When the message is due, it is delivered if it only has additional fields. Otherwise it becomes
-/// a dead letter, which a build that can decode it may retry.
+/// When the message is due, it is delivered if it only has additional fields. Otherwise it waits
+/// for a build that can decode it, or becomes a dead letter if it is no event at all.
 result<done> partition::enqueue(const queue_stray& e) {
   if (e.fields.size() > std::min(max_uncommitted_bytes, max_foreign_bytes()))
     return refuse(error{errc::invalid, "the message is too large: it has " +
@@ -71,6 +71,10 @@ bool partition::is_congested() const noexcept {
   return engine_.uncommitted() > max_uncommitted_bytes;
 }
 
+void partition::update_input() noexcept {
+  record_.pause_input(is_congested() || (quota_ && quota_->delays_messages()));
+}
+
 error partition::refuse(error why) {
   limiter_->refused.add(1);
   return error_access::of(why) == execution::declined ? why : error_access::refusal(std::move(why));
@@ -79,14 +83,11 @@ error partition::refuse(error why) {
 /// `other`: the message's schema, if it is not this build's.
 result<done> partition::admit(std::uint32_t key, std::optional<stored_schema> other,
                               std::string_view body) {
-  if (is_congested())
-    return refuse(error{errc::overloaded, "the store is unavailable or slow, and " +
-                                              std::to_string(engine_.uncommitted()) +
-                                              " bytes wait for it"});
   if (!take_room())
     return refuse(error{errc::limit, "the queue is full: '" + limiter_->spec.id +
                                          "' has reached its `capacity` of " +
-                                         std::to_string(limiter_->spec.capacity) + " messages"});
+                                         std::to_string(limiter_->spec.capacity) +
+                                         " messages and dead letters"});
   const deferral_scope forwarded;
   append(key, other ? schemas_.number_of(*other) : schemas_.own_number(), body,
          current_packed_context());
@@ -105,6 +106,7 @@ std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::str
   schedule_.add(e.number, key, 0, e.born, policy_->receiver_of(body), policy_->sender_of(e));
   engine_.enqueue(e);
   limiter_->enqueued.add(1);
+  if (is_congested()) update_input();
   return e.number;
 }
 
@@ -114,21 +116,25 @@ std::uint64_t partition::append(std::uint32_t key, std::uint32_t shape, std::str
 /// Counts one more message, unless the queue is full.
 bool partition::take_room() {
   const std::uint64_t here = limiter_->messages++;
-  if (quota_ ? quota_->admits(schedule_.size()) : here < limiter_->spec.capacity) return true;
+  if (quota_ ? quota_->admits(size()) : here < limiter_->spec.capacity) return true;
   --limiter_->messages;
   return false;
+}
+
+void partition::free_room() {
+  --limiter_->messages;
+  if (quota_) quota_->shrink(size());
 }
 
 void partition::refresh_quota(const store::record& sizes) {
   std::uint64_t others = 0;
   for (const store::piece& row : sizes.rows) {
-    partition_size size;
-    read_value(row.value, size);
-    if (row.key != names_.size_key()) others += size.messages;
-    else if (loader_) quota_->restore_published(size.messages);
+    partition_size stored;
+    read_value(row.value, stored);
+    if (row.key != names_.size_key()) others += stored.messages;
+    else if (loader_) quota_->restore_published(stored.messages);
   }
-  const std::size_t size = schedule_.size() + (loader_ ? loader_->message_count() : 0);
-  quota_->refresh(size, others, here_.now());
+  quota_->refresh(loader_ ? loader_->message_count() : size(), others, here_.now());
 }
 
 /// Renews the quota when it is used up. Messages wait for that, unless the queue is full.
@@ -136,13 +142,13 @@ void partition::watch_quota() {
   if (!quota_ || closed_) return;
   const tick now = here_.now();
   if (const tick next = quota_->next_read(now)) return wake_at(next);
-  if (!quota_->begin_read(schedule_.size(), now)) return;
-  record_.pause_input(!quota_->is_full());
+  if (!quota_->begin_read(size(), now)) return;
+  update_input();
   ask_store(
       reachable_store(), names_.sizes_question(),
       [this](const result<store::record>& sizes) {
         quota_->end_read();
-        record_.pause_input(false);
+        update_input();
         refresh_quota(sizes.value());
       },
       true);
@@ -150,9 +156,9 @@ void partition::watch_quota() {
 
 void partition::publish_size() {
   if (!quota_) return;
-  if (const auto size = quota_->publish(schedule_.size()))
+  if (const auto count = quota_->publish(size()))
     record_.add_row_to_commit(
-        {names_.size_key(), *size == 0 ? std::string{} : row_value(partition_size{*size})});
+        {names_.size_key(), *count == 0 ? std::string{} : row_value(partition_size{*count})});
 }
 
 // ---- outbox rows --------------------------------------------------------------------------------
@@ -161,15 +167,15 @@ void partition::publish_size() {
 // that happen once, even with two owners. Rows on other shards need `shard_adoption`.
 
 bool partition::has_room_for_rows() const noexcept {
-  if (const auto capacity = policy_->own_capacity()) return schedule_.size() < *capacity;
-  return quota_ ? quota_->admits(schedule_.size()) : limiter_->messages < limiter_->spec.capacity;
+  if (const auto capacity = policy_->own_capacity()) return size() < *capacity;
+  return quota_ ? quota_->admits(size()) : limiter_->messages < limiter_->spec.capacity;
 }
 
 partition_backlog partition::look_for_rows() {
   for (outbox_adoption& from : adoption_) from.on_notified();
   dispatch();
   if (!policy_->reports_backlog()) return {};
-  return {schedule_.size(), quota_ ? quota_->is_full() : !has_room_for_rows()};
+  return {size(), quota_ ? quota_->is_full() : !has_room_for_rows()};
 }
 
 void partition::scan_outbox(tick now) {

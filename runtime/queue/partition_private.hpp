@@ -55,16 +55,31 @@ struct partition::pending_delivery : waiting {
   block_log::taken what;
   retry_record past;
   std::uint64_t builds = 0;  ///< the `serving_builds::id` at its start
-  std::uint64_t crashes = 0;  ///< for an extra retry, the node's `failure_type::crash` at its start
   std::int64_t early_by = 0;  ///< see `reminder_timing`
   attempt_timer timer;
   partition_policy::routing route;
   std::uint64_t follows = 0, follower = 0;  ///< its neighbours in a run; 0: there is none
   bool follows_failure = false;  ///< its predecessor in the run has failed
+  bool has_permit = true;  ///< false: an operator has taken the message out of the schedule
   bool is_stalled = false;  ///< it has given up its permit
   std::uint32_t consumer_shard = 0;  ///< as a bit of `shard_set::stalled`; 0: it is unknown
   std::string consumer_key;  ///< set if `consumer_shard` is
   std::size_t slot = 0;  ///< in `in_flight_`
+};
+
+/// Waits for an attempt that has timed out, while its message is retried or is a dead letter.
+class partition::late_listener final : public late_reply {
+ public:
+  explicit late_listener(const pending_delivery& p)
+      : late_reply(p, p.timer, 0), home(p.home), number(p.number), receiver(p.route.receiver) {
+    resume = [](waiting& w) {
+      auto& self = static_cast<late_listener&>(w);
+      self.home.on_late_reply(self);
+    };
+  }
+
+  partition& home;
+  const std::uint64_t number, receiver;
 };
 
 template <class F>

@@ -75,6 +75,7 @@ void partition::answered(pending_delivery& p) {
     why = make_cause("the consumer is busy and has not started handling the event");
   } else {
     why = make_cause("the consumer did not reply within the attempt timeout");
+    listen_for_late_reply(p);
   }
   if (code != errc{}) note_failed_attempt(p);
   if (code != errc{} && !has_position(p.number)) ledger_.report_again(p.timer.get()->progress);
@@ -87,8 +88,8 @@ void partition::answered(pending_delivery& p) {
 
 void partition::settle(pending_delivery& p, errc code, bool begun, const cause_ptr& why) {
   const bool is_extra = failed_->is_extra(p.number);
-  if (code == errc{}) {
-    if (is_extra) end_extra_delivery(p, code, true);
+  if (code == errc{} || take_late_success(p)) {
+    if (is_extra) end_extra_delivery(p, errc{}, true);
     monitor_.on_handled(here_.now());
     overtake_letters(p.what.event.key, p.number);
     return_reply(p);
@@ -99,12 +100,14 @@ void partition::settle(pending_delivery& p, errc code, bool begun, const cause_p
   if (code == errc::later && !begun && is_gate_closed()) return give_back(p.number);
   std::string text = why ? to_string(why) : std::string{};
   if (p.is_for_successor(code, why)) return p.leave_to_successor(text);
-  if (!begun && p.is_activity() &&
+  if ((!begun || (p.answer && p.answer->final_stage() == request_stage::declined)) &&
       (code == errc::unknown_event || find_cause(cause_kind::unreadable_event, why)))
-    return reject(p, std::move(text));  // the worker's node runs another build
-  // The handler has passed on the refusal of its own request, for which the message is not to
-  // blame.
-  if (begun && limiter_->spec.retry.max_attempts > 1 && find_cause(cause_kind::low_memory, why))
+    return await_other_build(p, std::move(text));
+  // The message is not to blame if the handler has passed on the refusal of its own request, or
+  // if the crash of another handler has interrupted it.
+  if (begun && limiter_->spec.retry.max_attempts > 1 &&
+      (find_cause(cause_kind::low_memory, why) ||
+       find_cause(cause_kind::other_delivery_crashed, why)))
     code = errc::later;
   if (begun && shard_watch_ && shard_watch_->explains(p, code, why)) code = errc::later;
   const bool killed_nodes =
@@ -175,15 +178,16 @@ void partition::finish(const pending_delivery& p) {
   schedule_.end(p.number);
   failed_->erase(p.number);
   end_search(p.number, true);
-  --limiter_->messages;
-  if (quota_) quota_->shrink(schedule_.size());
-  limiter_->leave(here_.now(), delivery_limiter::outcome::answered, p.probe, random_());
+  free_room();
+  if (p.has_permit)
+    limiter_->leave(here_.now(), delivery_limiter::outcome::answered, p.probe, random_());
 }
 
 /// The message will not be delivered under this number again.
 void partition::settle_permanently(std::uint64_t number, std::uint64_t receiver) {
   if (ledger_.origin_of(number)) erase(names_.row_key('o', number));
   ledger_.settle(number, receiver);
+  late_listeners_.erase(number);
 }
 
 void partition::retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why) {
@@ -197,6 +201,21 @@ void partition::retry_later(pending_delivery& p, retry_decision how, bool begun,
       t, how, {wall_now(), 1, static_cast<std::uint8_t>(how.code), begun, std::move(why)},
       ms_of(p.what.event.born) + p.what.event.born_ms, random_(), reminder);
   store_retry(p, how, pause);
+}
+
+/// The message blocks its key, and uses no attempt. It is not counted among the queue's failures,
+/// or a deployment would be rolled back because its old nodes cannot read the new messages.
+void partition::await_other_build(pending_delivery& p, std::string why) {
+  const cause_ptr reason = p.answer ? p.answer->type->event->wire->failure(p.answer)
+                                    : cause_of_kind(cause_kind::unreadable_event, why);
+  if (failed_->is_extra(p.number)) {
+    count_if_newly_unreadable(here_, p.past, reason);
+  } else {
+    count_if_unreadable(here_, reason);
+    record_failure({policy_->sweep() ? failure_type::reminder : failure_type::delivery, here_,
+                    name(errc::invalid), reason});
+  }
+  retry_later(p, {retry_decision::kind::postpone, errc::invalid}, false, std::move(why));
 }
 
 void partition::store_retry(pending_delivery& p, retry_decision how, tick delay) {
@@ -214,25 +233,65 @@ void partition::store_retry(pending_delivery& p, retry_decision how, tick delay)
   limiter_->leave(here_.now(), outcome_for_limiter(how), p.probe, random_());
 }
 
+// ---- late replies -------------------------------------------------------------------------------
+// A timeout does not stop the handler, so it only schedules a retry. The handler's success still
+// finishes the message.
+
+void partition::listen_for_late_reply(const pending_delivery& p) {
+  constexpr std::size_t max_listeners = 1'024;  // some handlers never reply
+  if (late_listeners_.size() == max_listeners) late_listeners_.erase(late_listeners_.begin());
+  late_listeners_.emplace(p.number, std::make_unique<late_listener>(p));
+}
+
+/// The success becomes the outcome of the message's next delivery. A retry that is running ends
+/// first, so that the key's next message does not start beside it.
+void partition::on_late_reply(late_listener& of) {
+  const std::uint64_t number = of.number;
+  if (of.answer->failed()) {
+    auto at = late_listeners_.lower_bound(number);
+    while (at->second.get() != &of) ++at;
+    late_listeners_.erase(at);
+    return;
+  }
+  in_turn([&] {
+    const auto retry = std::ranges::find(in_flight_, number, &pending_delivery::number);
+    if (letters_.contains(number)) {
+      monitor_.on_handled(here_.now());
+      if (const letter_origin* const origin = ledger_.origin_of(number))
+        overtake_letters(origin->key, number);
+      settle_position(number);
+      erase(remove_letter(number));
+    } else if (retry != in_flight_.end()) {
+      if ((*retry)->timer.withdraw())
+        settle_in_order({remove_in_flight(**retry), errc::later, false, nullptr});
+    } else if (schedule_.is_delayed(number, here_.now())) {
+      schedule_.end_delay(number, here_.now());
+    }
+    dispatch();
+  });
+}
+
+bool partition::take_late_success(pending_delivery& p) {
+  for (auto [at, end] = late_listeners_.equal_range(p.number); at != end; ++at) {
+    if (!at->second->answer) continue;
+    std::swap(p.answer, at->second->answer);
+    p.route.receiver = at->second->receiver;
+    late_listeners_.erase(p.number);
+    return true;
+  }
+  return false;
+}
+
 // ---- making dead letters ------------------------------------------------------------------------
 
-/// The build may be rolled back. An activity therefore keeps waiting, because no operator could
-/// retry it once its caller has the failure. So does a message that was not yet due.
+/// A message that was not yet due keeps waiting, because the build may be rolled back.
 void partition::reject(pending_delivery& p, std::string why) {
-  using kind = retry_decision::kind;
-  const bool is_extra = failed_->is_extra(p.number);
-  const cause_ptr reason = p.answer ? p.answer->type->event->wire->failure(p.answer)
-                                    : cause_of_kind(cause_kind::unreadable_event, why);
-  if (is_extra) {
-    count_if_newly_unreadable(here_, p.past, reason);
-  } else {
-    record_delivery_failure(
-        *limiter_, here_,
-        {{kind::dead_letter, errc::invalid}, reason, policy_->sweep() != nullptr});
-  }
-  if (is_extra || p.is_activity())
-    retry_later(p, {kind::postpone, errc::invalid}, false, std::move(why));
-  else make_dead_letter(p, errc::invalid, false, std::move(why));
+  if (failed_->is_extra(p.number)) return await_other_build(p, std::move(why));
+  record_delivery_failure(*limiter_, here_,
+                          {{retry_decision::kind::dead_letter, errc::invalid},
+                           cause_of_kind(cause_kind::unreadable_event, why),
+                           policy_->sweep() != nullptr});
+  make_dead_letter(p, errc::invalid, false, std::move(why));
 }
 
 void partition::overtake_letters(std::uint32_t key, std::uint64_t number) {
@@ -249,15 +308,6 @@ void partition::make_dead_letter(pending_delivery& p, errc code, bool begun, std
   }
   store_letter(p.number, p, code, begun, std::move(why));
   finish(p);
-  limit_letters();
-}
-
-/// A partition that is within its share keeps its letters, however many the others have.
-void partition::limit_letters() {
-  const bool is_full = limiter_->dead_letters > limiter_->spec.capacity;
-  if ((is_full || !context_of(here_).rules.evict_only_when_full) &&
-      letters_.size() > limiter_->spec.capacity / queue_lanes)
-    delete_letter(letters_.first(), "there are more dead letters than the queue's `capacity`");
 }
 
 void partition::store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
@@ -277,13 +327,13 @@ void partition::store_letter(std::uint64_t number, const pending_delivery& p, er
        {"why", l.what.causes.back().why}});
   touch();
   write(names_.letter_key(number, seconds_of(now)), l);
-  letters_.add(number, seconds_of(now));
+  letters_.emplace(number, seconds_of(now));
   if (!ledger_.origin_of(number)) {
     const letter_origin origin{number, p.what.event.key};
     ledger_.track(number, origin);
     write(names_.row_key('o', number), origin);
   }
-  ++limiter_->dead_letters;
+  ++limiter_->messages;
 }
 
 // ---- periodic reminders -------------------------------------------------------------------------
@@ -304,7 +354,6 @@ void partition::give_up(pending_delivery& p, errc code, bool begun, std::string 
   if (p.past.tries < limiter_->spec.retry.max_attempts) {
     touch();
     store_letter(++state_.last, p, code, begun, why);
-    limit_letters();
     p.past.tries = limiter_->spec.retry.max_attempts;
   }
   if (kills_process) end_search(p.number, true);

@@ -51,9 +51,8 @@ void partition::open() {
     at = found.messages.erase(at);
   }
   *failed_ = std::move(found.failed);
-  letters_.load(std::move(found.dead_letters));
-  limiter_->dead_letters += letters_.size();
-  limiter_->messages += schedule_.size();
+  letters_ = std::move(found.dead_letters);
+  limiter_->messages += size();
   record_.will_change();
   schemas_.open();
   skip_used_numbers();
@@ -72,7 +71,6 @@ void partition::open() {
     else if (!is_commit_full()) erase(row.key);  // otherwise when it next opens
   }
   load_streams(found.notes);
-  expire_letters();
   update_gauges();
   here_.push(new event_node<resume_partition>({}));  // delivers once this turn is committed
 }
@@ -103,7 +101,9 @@ bool partition::needs_version_checks() const {
 /// Events enqueued since the last commit are delivered with this commit.
 void partition::before_commit() {
   block_log::pieces put;
+  const bool was_congested = is_congested();
   engine_.commit(put);
+  if (was_congested) update_input();
   for (store::piece& p : put) record_.add_row_to_commit(std::move(p));
   watch_commit();
   if (!record_.in_turn()) dispatch();  // otherwise a suspended turn dispatches when it ends

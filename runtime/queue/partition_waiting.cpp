@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What a partition does for operators about its waiting messages: it locates them, retries them
-// before they are due, and reports one that keeps failing.
+// before they are due, drops them, and reports one that keeps failing.
 #include <coppice/runtime/queue/partition_private.hpp>
 
 #include <coppice/actors/detail/failure_account_private.hpp>
@@ -60,10 +60,37 @@ std::vector<message_location> partition::locate_messages(const queue_call& c) co
         add(section::untried, number, engine_.row_of(number), 0);
     });
   if (c.filter.with_dead_letters)
-    visit_section(section::dead, letters_.all(), [&](std::uint64_t number, std::uint32_t died) {
+    visit_section(section::dead, letters_, [&](std::uint64_t number, std::uint32_t died) {
       add(section::dead, number, names_.letter_key(number, died), 0);
     });
   return found;
+}
+
+// ---- dropping -----------------------------------------------------------------------------------
+
+std::string partition::row_of_message(std::uint64_t number) const {
+  return schedule_.find(number)->due != 0 ? names_.row_key('t', number) : engine_.row_of(number);
+}
+
+/// The message becomes a dead letter, so that the operator can take the decision back.
+void partition::drop_message(std::uint64_t number, const std::string& key, const std::string& row,
+                             queue_report& to) {
+  const partition_schedule::event* const known = schedule_.find(number);
+  if (!known) return;
+  pending_delivery p{*this, number, false};
+  p.has_permit = false;
+  if (known->due != 0) read_value(row, p.past);
+  p.what.bytes = std::make_shared<const std::string>(known->due != 0 ? p.past.event : row);
+  const bool is_read =
+      key == row_of_message(number) && block_reader{p.what.bytes}.find(number, p.what.event);
+  if (is_read && period_of(p) != 0) {
+    to.refusal = "it is a periodic reminder, which only its actor can cancel";
+  } else if (!is_read || !schedule_.take_out(number)) {
+    to.refusal = "it is being delivered; repeat the command when that attempt has ended";
+  } else {
+    make_dead_letter(p, errc::stopped, false, "it was dropped by `coppice queue drop --waiting`");
+    ++to.changed;
+  }
 }
 
 // ---- extra retries ------------------------------------------------------------------------------
@@ -94,27 +121,16 @@ void partition::pace_extra_retries(tick now) {
       failed_->cancel_request(number);
       continue;
     }
-    extra_retry_pace::retry how{.is_for_operator = next->is_for_operator,
-                                .has_shared_consumer = !policy_->has_many_receivers(),
-                                .has_crashed = failed_->all().at(number).has_crashed};
-    if (!limiter_->extra_retries.try_begin(limiter_->spec.id, how, now))
+    if (!limiter_->extra_retries.try_begin(next->is_for_operator, now))
       return wake_at(now + extra_retry_pace::interval_ms);
-    failed_->begin_extra(number, how);
+    failed_->begin_extra(*next);
     schedule_.end_delay(number, now);
   }
 }
 
 void partition::end_extra_delivery(const pending_delivery& p, errc code, bool begun) {
-  using outcome = extra_retry_pace::outcome;
-  const extra_retry_pace::retry& which = failed_->all().at(p.number).extra;
-  // The handler may have asked an actor that has thrown.
-  const bool has_other_crashed = here_.home().failures->count(failure_type::crash) != p.crashes;
-  outcome how = outcome::failed;
-  if (code == errc{}) how = outcome::handled;
-  else if (!begun && code != errc::later) how = outcome::not_delivered;
-  else if (has_other_crashed || (code == errc::crashed && which.has_shared_consumer))
-    how = outcome::crashed;
-  limiter_->extra_retries.on_ended(limiter_->spec.id, which, how, here_.now());
+  if (failed_->all().at(p.number).is_for_operator && (begun || code == errc::later))
+    limiter_->extra_retries.on_answered(code == errc{}, here_.now());
 }
 
 void partition::fail_extra_retry(pending_delivery& p, retry_decision how, bool begun,

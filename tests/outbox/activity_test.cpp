@@ -242,9 +242,9 @@ TEST_CASE_FIXTURE(checkout, "after an attempt that may have run, a failure is no
     expected = errc::crashed;
     answer = [](const std::string&) -> receipt { throw std::runtime_error{"a bug"}; };
   }
-  SUBCASE("it replies too late") {
+  SUBCASE("it replies after the last attempt has timed out") {
     expected = errc::timeout;
-    work = 15s;
+    work = 1min;
   }
   SUBCASE("it asks for retries until the time to live has passed") {
     answer = [](const std::string&) { return retry_later("no response"); };
@@ -272,6 +272,29 @@ TEST_CASE_FIXTURE(checkout, "after an attempt that may have run, a failure is no
   crash_and_start();
   CHECK(results_after(1min) == "visa: failed;");
   CHECK(attempts.size() == before);
+}
+
+TEST_CASE_FIXTURE(checkout, "a reply after the attempt timeout becomes the activity's result") {
+  work = 15s;
+  start();
+  pay("ann", {"visa"});
+  CHECK(results_after(1min) == "visa: paid visa;");
+  CHECK(attempts.size() == 2);
+}
+
+TEST_CASE_FIXTURE(checkout, "the caller of an activity that an operator drops gets a failure") {
+  answer = [](const std::string&) { return retry_later("no response"); };
+  options.retry = {1h, 1h, 3};
+  start();
+  pay("ann", {"visa"});
+  run.advance(1s);
+  const auto waiting =
+      run.ask(run.system().spawn<queue_office>({.id = "lister"}),
+              queue_question{.queue = "payments", .what = verb::locate, .filter = {.limit = 1}});
+  CHECK(queue("payments", verb::drop_waiting, waiting->located.at(0).at.number).changed == 1);
+  CHECK(results_after(1s) == "visa: failed;");
+  CHECK(only_failure().code() == errc::stopped);
+  CHECK(!only_failure().not_executed());
 }
 
 TEST_CASE_FIXTURE(checkout, "an activity that has never reached its worker is `not_executed`") {

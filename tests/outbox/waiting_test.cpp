@@ -238,6 +238,87 @@ TEST_CASE("a message has all its attempts after an extra retry, which waits for 
   CHECK(s.queue("jobs").dead == 1);
 }
 
+TEST_CASE("a key goes on when an operator drops the hopeless message before it") {
+  failing_site s;
+  std::string id = "jobs";
+  SUBCASE("in a queue") {}
+  SUBCASE("in an inbox") { id = inbox; }
+  s.start();
+  if (id == inbox) REQUIRE(s.tell("ann", "bob", {"bad", "second"}));
+  else
+    for (const char* const text : {"bad", "second"}) s.enqueue("bob", text);
+  s.run.advance(1s);
+  REQUIRE(s.seen_by("bob").empty());
+
+  const std::uint64_t number = s.page({id}).messages.at(0).number;
+  CHECK(s.queue(id, site::verb::drop_waiting, number).changed == 1);
+  s.run.advance(100ms);
+  CHECK(s.seen_by("bob") == texts{"second"});
+  CHECK(s.queue(id, site::verb::drop_waiting, number).changed == 0);
+
+  s.crash_and_start();
+  s.run.advance(1s);
+  const detail::queue_letter letter = s.queue(id, site::verb::letters).letters.at(0);
+  CHECK(letter.number == number);
+  CHECK(letter.causes.at(0).why.starts_with("it is broken"));
+  s.is_fixed = true;
+  s.queue(id, site::verb::retry, number);
+  s.run.advance(1s);
+  CHECK(s.seen_by("bob") == texts{"second", "bad"});
+}
+
+TEST_CASE("a message can be dropped at any place in its key's order, also while paused") {
+  for (const std::string id : {"jobs", inbox})
+    for (std::ptrdiff_t place = 0; place < 3; ++place) {
+      CAPTURE(id);
+      CAPTURE(place);
+      failing_site s;
+      s.start();
+      REQUIRE(s.tell("ann", "eve", {"opens the inbox"}));
+      s.run.advance(1s);
+      s.queue(id, site::verb::pause);
+      const auto add = [&](const std::string& text) {
+        if (id == inbox) REQUIRE(s.tell("ann", "bob", {text}));
+        else s.enqueue("bob", text);
+        s.run.advance(100ms);
+      };
+      for (const std::string& text : numbered(3)) add(text);
+      const std::uint64_t number = s.page({id}).messages.at(static_cast<std::size_t>(place)).number;
+      CHECK(s.queue(id, site::verb::drop_waiting, number).changed == 1);
+      add("3");
+      s.queue(id, site::verb::resume);
+      s.run.advance(1s);
+      s.queue(id, site::verb::retry);
+      s.run.advance(1s);
+
+      texts expected = numbered(4);
+      std::rotate(expected.begin() + place, expected.begin() + place + 1, expected.end());
+      CHECK(s.seen_by("bob") == expected);
+      CHECK(s.rows("q/" + id + '/') == 0);
+    }
+}
+
+TEST_CASE("a message in flight and a periodic reminder are not dropped") {
+  failing_site s;
+  std::string why = "being delivered";
+  s.start();
+  SUBCASE("in flight") {
+    REQUIRE(s.in_turn("ann", [&s](account& self) {
+      deliver(self, s.accounts, slow_note{"bob", "slow", 5'000});
+    }));
+  }
+  SUBCASE("periodic") {
+    why = "periodic reminder";
+    REQUIRE(s.in_turn("ann", [](account& self) { remind_every(self, "fee", 2s, ring{"bad"}); }));
+  }
+  s.run.advance(3s);
+  const detail::queue_report report =
+      s.queue(inbox, site::verb::drop_waiting, s.only({inbox}).number);
+  CHECK(report.changed == 0);
+  CHECK(report.refusal.contains(why));
+  CHECK(s.queue(inbox).dead == 0);
+}
+
 TEST_CASE("a new build retries each waiting message once, at a bounded rate") {
   failing_site s;
   s.start();
@@ -328,7 +409,7 @@ TEST_CASE("an operator's retry goes before those of a new build") {
         top.queue<note>({.id = "jobs", .retry = hourly}, top.add<plain_consumer>("consumer", &s));
   };
   s.start();
-  for (const std::string& key : numbered(100)) s.enqueue(key, "bad");
+  for (const std::string& key : numbered(500)) s.enqueue(key, "bad");
   s.enqueue("urgent", "urgent");
   s.run.advance(1s);
   s.failure = &throw_boom;
@@ -337,21 +418,17 @@ TEST_CASE("an operator's retry goes before those of a new build") {
   s.run.advance(3s);
 
   CHECK(s.retry_now({"jobs", "urgent"}) == 1);
-  const std::int64_t next_attempt = s.only({"jobs", "urgent"}).next_attempt;
-  CHECK(next_attempt <= s.wall_ms());
-  s.run.advance(5s);
   CHECK(s.runs["urgent"] == 2);
+  CHECK(s.runs["bad"] < 500 + 250);
 }
 
 TEST_CASE("an operator's retries speed up while they succeed") {
   detail::extra_retry_pace pace;
-  detail::extra_retry_pace::retry next{.is_for_operator = true, .has_shared_consumer = true};
   for (const int expected : {1, 2, 4, 8}) {
-    std::vector<detail::extra_retry_pace::retry> begun;
-    while (pace.try_begin("jobs", next, 1)) begun.push_back(next);
-    CHECK(begun.size() == expected);
-    for (const auto& each : begun)
-      pace.on_ended("jobs", each, detail::extra_retry_pace::outcome::handled, 1);
+    int begun = 0;
+    while (pace.try_begin(true, 1)) ++begun;
+    CHECK(begun == expected);
+    for (; begun > 0; --begun) pace.on_answered(true, 1);
   }
 }
 
@@ -530,4 +607,17 @@ TEST_CASE(
   const std::vector<listed> outgoing = s.pending("ann").outgoing;
   REQUIRE(outgoing.size() == 2);
   CHECK(outgoing[0].causes.back().at - outgoing[0].failing_since > 9'000);
+}
+
+TEST_CASE("the dead letters of an inbox count towards its backlog until they are dropped") {
+  failing_site s{{1s, 1s, 1}};
+  s.spec.inbox.capacity = 32;
+  s.start();
+  for (int i = 0; i < 40; ++i, s.run.advance(1s)) (void)s.tell("ann", "bob", {"bad"});
+  CHECK(s.queue(inbox).dead < 40);
+  CHECK(mentions(s.tell("ann", "bob", {"good"}), "has reached its `capacity`"));
+
+  s.queue(inbox, site::verb::drop);
+  s.run.advance(5s);
+  CHECK(s.tell("ann", "bob", {"good"}));
 }

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Events that wait in a safe place: `children::queue`.
-#include "durable_stage.hpp"
+#include "queue_stage.hpp"
 
+#include <coppice/actors/delegate.hpp>
 #include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/queue.hpp>
@@ -324,6 +325,27 @@ TEST_CASE("a queue that is full, and an event that is too large, are refused wit
   CHECK(t.put({2, std::string(600'000, 'x')}).starts_with("limit: the event has 6000"));
 }
 
+TEST_CASE("a queue below its capacity takes a burst that is larger than one commit") {
+  works<text> w;
+  w.store.holds = true;
+  std::vector<testing::executor::question<text>> asked;
+  for (int i = 0; i < 100; ++i) {
+    const text large{i, std::string(300'000, 'x')};
+    if (i % 2 == 0) w.run.send(w.queue, large);
+    else asked.push_back(w.run.begin_ask(w.queue, large, 30s));
+  }
+  w.run.advance(1s);
+  for (; w.store.waiting() > 0; w.run.run_until_idle()) {
+    std::size_t bytes = 0;
+    for (const auto& row : w.store.commits.front().what.pieces) bytes += row.value.size();
+    CHECK(bytes < 9 << 20);
+    w.store.write_next();
+  }
+  w.store.write_always();
+  CHECK(w.until([&] { return w.today.handled.size() == 100; }));
+  for (auto& each : asked) CHECK(each.take());
+}
+
 TEST_CASE("a queue that is stopped with much in it goes on where it was") {
   stage s;
   s.store.write_always();
@@ -376,7 +398,7 @@ TEST_CASE("one key whose actor is not to be had holds up no other") {
   CHECK(s.until([&] { return handled() == 300; }, 120s));
 }
 
-TEST_CASE("an event that is too old is a dead letter, and that is deleted after as long again") {
+TEST_CASE("an event that is too old is a dead letter, and that stays until it is dropped") {
   works<job> w{{.time_to_live = 10s}};
   w.all(verb::pause);
   w.put({1});
@@ -386,26 +408,47 @@ TEST_CASE("an event that is too old is a dead letter, and that is deleted after 
   CHECK(w.today.log.empty());
   CHECK(w.all(verb::look).dead == 1);
   w.put({2});
-  w.run.advance(11min);
-  CHECK(w.all(verb::look).dead == 0);
-  CHECK(w.value("coppice_queue_letters_deleted_total") == 1);
+  w.run.advance(1h);
+  CHECK(w.all(verb::look).dead == 1);
+  CHECK(w.value("coppice_queue_letters_deleted_total") == 0);
 }
 
-TEST_CASE("of too many dead letters the oldest is deleted, and counted") {
-  works<paid> w{
-      {.retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 1}, .capacity = 64}};
-  w.today.next.assign(65, how::fails);
-  for (int i = 1; i <= 65; ++i) {
-    w.put({"a", i});
-    w.run.advance(1s);
-  }
-  CHECK(w.all(verb::look).dead == 64);
-  CHECK(w.value("coppice_queue_letters_deleted_total") == 1);
+TEST_CASE("dead letters count towards the capacity, also after a restart") {
+  service s;
+  verb remedy = verb::drop;
+  SUBCASE("on one node") {}
+  SUBCASE("until their retry succeeds") { remedy = verb::retry; }
+  SUBCASE("in a cluster") { s.join_cluster(); }
+  diary today;
+  today.next.assign(64, how::fails);
+  ref<paid> queue;
+  const auto build = [&](children& top) {
+    queue = top.queue<paid>({.id = "jobs", .retry = {1s, 1s, 1}, .capacity = 64},
+                            top.add<worker<paid>>("worker", &today));
+  };
+  const auto enqueue = [&] {
+    const result<done> outcome = s.run.ask(queue, paid{"a", 1}, 5s);
+    s.run.advance(300ms);
+    return outcome ? "done" : outcome.error().message();
+  };
+  s.plant(build);
+  for (int i = 0; i < 64; ++i) REQUIRE(enqueue() == "done");
+  CHECK(enqueue().contains("`capacity` of 64 messages and dead letters"));
+  s.stop();
+  s.plant(build);
+  CHECK(enqueue().starts_with("limit"));
+  CHECK(s.metric("dead") == 64);
+
+  s.command(remedy);
+  s.run.advance(1s);
+  today.next.assign(64, how::fails);
+  for (int i = 0; i < 64; ++i) REQUIRE(enqueue() == "done");
+  CHECK(enqueue().starts_with("limit"));
 }
 
-TEST_CASE("a retry of all dead letters takes more than one commit holds, also into a full queue") {
+TEST_CASE("a retry of all dead letters takes more than one commit holds, also in a full queue") {
   works<text> w{
-      {.retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 1}, .capacity = 128}};
+      {.retry = {.initial_delay = 1s, .max_delay = 1s, .max_attempts = 1}, .capacity = 228}};
   w.today.next.assign(100, how::fails);
   for (int i = 0; i < 100; ++i) REQUIRE(w.put({i, std::string(100'000, 'x')}) == "done");
   w.run.run_until_idle();
@@ -440,4 +483,232 @@ TEST_CASE("a queue that has messages and handles none is stalled, unless it is p
   SUBCASE("the consumer recovers") { w.today.next.clear(); }
   w.run.advance(2min);
   CHECK_FALSE(is_stalled());
+}
+
+// ---- late successes -----------------------------------------------------------------------------
+
+TEST_CASE("a success after the attempt timeout finishes the message") {
+  queue_options spec{.retry = {10s, 10s, 3}, .attempt_timeout = 1s};
+  std::chrono::milliseconds takes = 2s;
+  std::size_t runs = 1;
+  SUBCASE("while it awaits its retry") {}
+  SUBCASE("while its retry runs") {
+    spec.retry = {10ms, 10ms, 3};
+    takes = 1'500ms;
+    runs = 2;
+  }
+  SUBCASE("after later attempts have timed out too") {
+    spec.retry = {10ms, 10ms, 20};
+    takes = 3'500ms;
+    runs = 4;
+  }
+  SUBCASE("when it is a dead letter") { spec.retry = {10s, 10s, 1}; }
+  works<paid> w{spec};
+  w.today.takes = takes;
+  w.put({"a", 1});
+  w.run.advance(1min);
+
+  CHECK(w.today.log.size() == runs);
+  const detail::queue_report left = w.all(verb::look);
+  CHECK(left.waiting + left.in_hand + left.dead == 0);
+  CHECK(w.value("coppice_queue_handled_total") == 1);
+  for (const auto& [key, value] : w.store.all.all()) CHECK_FALSE(key.starts_with("q/"));
+}
+
+TEST_CASE("a late success lets the key's next message go on before the retry is due") {
+  works<paid> w{{.retry = {1h, 1h, 3}, .attempt_timeout = 1s}};
+  w.today.takes = 2s;
+  w.put({"a", 1});
+  w.put({"a", 2});
+  w.run.advance(5s);
+  CHECK(w.today.log == std::vector{1, 2});
+}
+
+TEST_CASE("a failure after the attempt timeout changes nothing") {
+  works<job> w{{.retry = {10s, 10s, 2}, .attempt_timeout = 1s}};
+  w.today.takes = 2s;
+  w.today.next = {how::fails, how::fails};
+  w.put({1});
+  w.run.advance(1min);
+  CHECK(w.today.log == std::vector{1, 1});
+  CHECK(w.all(verb::look).dead == 1);
+}
+
+TEST_CASE("a late success passes through a guard") {
+  stage s;
+  s.store.write_always();
+  diary today;
+  today.takes = 2s;
+  ref<job> queue;
+  s.plant([&](children& top) {
+    const ref<job> slow = top.add<worker<job>>("worker", &today);
+    queue = top.queue<job>({.id = "jobs", .retry = {10s, 10s, 3}, .attempt_timeout = 1s},
+                           top.guard({.id = "guard"}, slow));
+  });
+  s.run.send(queue, job{1});
+  s.run.advance(1min);
+  CHECK(today.log == std::vector{1});
+  CHECK(metrics::value(s.run.system(), "coppice_queue_handled_total", {{"queue", "jobs"}}) == 1);
+}
+
+// ---- crashes in deliveries ----------------------------------------------------------------------
+
+namespace {
+
+/// Throws at negative numbers.
+class parser : public actor<job> {
+ public:
+  explicit parser(diary* p) : plan_(*p) {}
+  done on(const job& j) {
+    if (j.number < 0) throw std::invalid_argument("stoi");
+    plan_.handled.insert(j.number);
+    return {};
+  }
+
+ private:
+  diary& plan_;
+};
+class asking_parser : public actor<job> {
+ public:
+  explicit asking_parser(ref<job> next) : next_(std::move(next)) {}
+  task<done> on(const job& j) {
+    auto asked = ask(next_, j, 1s);
+    const auto outcome = co_await asked;
+    co_return outcome.value();
+  }
+
+ private:
+  ref<job> next_;
+};
+class continuing_parser : public actor<job> {
+ public:
+  explicit continuing_parser(ref<job> next) : next_(std::move(next)) {}
+  void on(const job& j, reply_slot<done> slot) {
+    ask(next_, j, 1s).then([slot = std::move(slot)](const result<done>& outcome) mutable {
+      slot.answer(outcome.value());
+    });
+  }
+
+ private:
+  ref<job> next_;
+};
+class delegating_parser : public actor<job> {
+ public:
+  explicit delegating_parser(ref<job> next) : next_(std::move(next)) {}
+  void on(const job& j, reply_slot<done> slot) { delegate(*this, next_, j, std::move(slot)); }
+
+ private:
+  ref<job> next_;
+};
+class durable_parser : public durable<job, paid> {
+ public:
+  explicit durable_parser(diary* p) : plan_(*p) {}
+  done on(const paid& p) {
+    if (p.number < 0) throw std::invalid_argument("stoi");
+    change().number = p.number;
+    plan_.handled.insert(p.number);
+    return {};
+  }
+
+ private:
+  diary& plan_;
+};
+
+}  // namespace
+
+TEST_CASE("a crash in a delivery uses an attempt, and no restart intensity or backoff") {
+  stage s;
+  s.store.write_always();
+  diary today;
+  ref<job> queue;
+  std::function<ref<job>(children&)> consumer;
+  const auto plain = [&](children& top) -> ref<job> { return top.add<parser>("parser", &today); };
+  SUBCASE("of one actor") { consumer = plain; }
+  SUBCASE("of an actor with a backoff") {
+    consumer = [&](children& top) {
+      return top.add<parser>({.id = "parser", .backoff = {}}, &today);
+    };
+  }
+  SUBCASE("of replicas") {
+    consumer = [&](children& top) {
+      return top.replicas<parser>({.id = "parsers", .replicas = 4}, &today);
+    };
+  }
+  SUBCASE("behind a guard") {
+    consumer = [&](children& top) {
+      return top.guard({.id = "guard", .breaker = no_backoff}, plain(top));
+    };
+  }
+  SUBCASE("of an actor that the consumer asks") {
+    consumer = [&](children& top) { return top.add<asking_parser>("asker", plain(top)); };
+  }
+  SUBCASE("of an actor that the consumer asks through a guard") {
+    consumer = [&](children& top) {
+      return top.add<asking_parser>("asker",
+                                    top.guard({.id = "guard", .breaker = no_backoff}, plain(top)));
+    };
+  }
+  SUBCASE("of an actor to which the consumer delegates") {
+    consumer = [&](children& top) { return top.add<delegating_parser>("front", plain(top)); };
+  }
+  SUBCASE("in a continuation") {
+    consumer = [&](children& top) { return top.add<continuing_parser>("front", plain(top)); };
+  }
+  s.plant([&](children& top) {
+    queue = top.queue<job>({.id = "jobs", .retry = {1s, 1s, 3}}, consumer(top));
+  });
+
+  for (int i = 1; i <= 50; ++i) s.run.send(queue, job{-i});
+  for (int i = 0; i < 10; ++i) {
+    s.run.send(queue, job{i});
+    s.run.advance(500ms);
+    REQUIRE(s.tree->up());
+    CHECK(today.handled.contains(i));
+  }
+  CHECK(metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 50);
+}
+
+TEST_CASE("a durable consumer that throws at a delivery serves its key's next request at once") {
+  stage s;
+  s.store.write_always();
+  diary today;
+  ref<paid> queue, accounts;
+  s.plant([&](children& top) {
+    accounts = top.keyed<durable_parser>("accounts", &today);
+    queue = top.queue<paid>({.id = "jobs", .retry = {10ms, 10ms, 20}}, accounts);
+  });
+  s.run.send(queue, paid{"ann", -1});
+  s.run.advance(1s);
+  CHECK(metrics::value(s.run.system(), "coppice_queue_dead", {{"queue", "jobs"}}) == 1);
+  CHECK(s.run.ask(accounts, paid{"ann", 1}, 10ms));
+}
+
+TEST_CASE("a consumer's crashes outside deliveries still count against its supervisor") {
+  stage s;
+  s.store.write_always();
+  diary today;
+  ref<job> queue, direct;
+  s.plant([&](children& top) {
+    direct = top.add<asking_parser>("asker", top.add<parser>("parser", &today));
+    queue = top.queue<job>("jobs", direct);
+  });
+  for (int i = 0; i < 2; ++i) {
+    CHECK(s.run.ask(queue, job{1}));
+    s.run.advance(10ms);
+    CHECK_FALSE(s.run.ask(direct, job{-1}));
+  }
+  CHECK(s.until([&] { return s.tree->ended().has_value(); }));
+}
+
+TEST_CASE("a delivery that another delivery's crash interrupts uses no attempt") {
+  works<job> w{{.retry = {1s, 1s, 2}}};
+  w.today.takes = 10ms;
+  w.today.next = {how::fails};
+  w.put({1});
+  w.run.advance(100ms);
+  w.today.next = {how::hangs, how::crashes};
+  REQUIRE(w.until([&] { return w.today.log.size() == 2; }));
+  w.put({2});
+  w.run.advance(5s);
+  CHECK(w.today.handled == std::multiset{1, 2});
 }

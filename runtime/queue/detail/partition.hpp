@@ -4,7 +4,6 @@
 #include <coppice/runtime/durable/detail/persister.hpp>
 #include <coppice/runtime/queue/detail/blame_token.hpp>
 #include <coppice/runtime/queue/detail/block_log.hpp>
-#include <coppice/runtime/queue/detail/dead_letter_index.hpp>
 #include <coppice/runtime/queue/detail/delivery_ledger.hpp>
 #include <coppice/runtime/queue/detail/delivery_limiter.hpp>
 #include <coppice/runtime/queue/detail/early_delivery.hpp>
@@ -38,7 +37,6 @@
 namespace coppice::detail {
 
 class failed_messages;
-class paced_job;
 class partition_loader;
 struct dead_event;
 struct stream_table;
@@ -104,8 +102,8 @@ class partition final : private persister::commit_hook {
  private:
   struct pending_delivery;
   class commit_end;
+  class late_listener;
   class move_check;
-  class expired_page;
   class shard_adoption;
   class shard_watch;
   struct delivery_outcome {
@@ -124,6 +122,8 @@ class partition final : private persister::commit_hook {
   result<done> admit(std::uint32_t key, std::optional<stored_schema> other, std::string_view body);
   /// Whether too many bytes wait for the next commit.
   bool is_congested() const noexcept;
+  /// Leaves messages in the mailbox while the partition is congested or renews its quota.
+  void update_input() noexcept;
   error refuse(error why);
   std::uint64_t append(std::uint32_t key, std::uint32_t shape, std::string_view body,
                        std::string_view trace, std::uint64_t sender = 0,
@@ -148,6 +148,12 @@ class partition final : private persister::commit_hook {
   void adopt(outbox_adoption& from, const store::record& found);
   void adopt_row(const store::piece& row);
 
+  // Replies that come after the attempt timeout: partition_settlement.cpp.
+  void listen_for_late_reply(const pending_delivery& p);
+  void on_late_reply(late_listener& of);
+  /// If an earlier attempt of the message has succeeded, gives its reply to `p`.
+  bool take_late_success(pending_delivery& p);
+
   // Periodic reminders: partition_settlement.cpp.
   /// 0: `p` is not a periodic reminder.
   std::int64_t period_of(const pending_delivery& p) const;
@@ -168,6 +174,11 @@ class partition final : private persister::commit_hook {
   std::vector<message_location> locate_messages(const queue_call& c) const;
   /// Returns the number of selected messages that have failed.
   std::uint64_t hasten_retries(const queue_call& c);
+  /// The key of the row that holds a message of the schedule.
+  std::string row_of_message(std::uint64_t number) const;
+  /// `row`: the value of `key`, which was `row_of_message` when it was read.
+  void drop_message(std::uint64_t number, const std::string& key, const std::string& row,
+                    queue_report& to);
   void end_extra_delivery(const pending_delivery& p, errc code, bool begun);
   void pace_extra_retries(tick now);
   void fail_extra_retry(pending_delivery& p, retry_decision how, bool begun, std::string why);
@@ -214,7 +225,11 @@ class partition final : private persister::commit_hook {
   std::size_t max_foreign_bytes() const;
 
   // The queue's size limit: partition_admission.cpp.
+  /// What counts towards the capacity.
+  std::size_t size() const noexcept { return schedule_.size() + letters_.size(); }
   bool take_room();
+  /// A message or a dead letter has left the partition.
+  void free_room();
   void refresh_quota(const store::record& sizes);
   void watch_quota();
   void publish_size();
@@ -267,23 +282,22 @@ class partition final : private persister::commit_hook {
   void retry_later(pending_delivery& p, retry_decision how, bool begun, std::string why);
   /// Writes the retry record, and ends the delivery.
   void store_retry(pending_delivery& p, retry_decision how, tick delay);
-  /// This build cannot deliver the event.
+  /// The build of this node or of the consumer cannot read the message, and another one may.
+  void await_other_build(pending_delivery& p, std::string why);
+  /// No build can deliver the message as it is stored, so it becomes a dead letter.
   void reject(pending_delivery& p, std::string why);
   void overtake_letters(std::uint32_t key, std::uint64_t number);
   /// Turns the event into a dead letter, or an activity into a failure for its caller.
   void make_dead_letter(pending_delivery& p, errc code, bool begun, std::string why);
   void store_letter(std::uint64_t number, const pending_delivery& p, errc code, bool begun,
                     std::string why);
-  void limit_letters();
   void acknowledge(std::uint64_t number);
   void finish(const pending_delivery& p);
-  /// Deletes and counts the dead letters that have exceeded their time to live.
-  void expire_letters();
   void settle_permanently(std::uint64_t number, std::uint64_t receiver = 0);
   /// Returns the key of the letter's row, which the caller has to erase.
   [[nodiscard]] std::string remove_letter(std::uint64_t number);
   /// `content`: null if the letter has not been read.
-  void delete_letter(std::uint64_t number, const char* why, const dead_event* content = nullptr);
+  void delete_letter(std::uint64_t number, const dead_event* content = nullptr);
   /// If the letter is a one-time reminder, enqueues the message that removes it from its actor.
   void cancel_reminder_in(const dead_event& letter);
   bool requeue_letter(dead_event& letter);
@@ -305,8 +319,8 @@ class partition final : private persister::commit_hook {
   delivery_ledger ledger_{schedule_, state_.last};
   block_log engine_;
   schema_table schemas_{state_.shapes, limiter_->event_schema};
-  dead_letter_index letters_;
-  std::shared_ptr<paced_job> letter_expiry_;  ///< set between two pages of expired letters
+  /// The dead letters by number, with the times of their deaths in seconds since 1970.
+  std::map<std::uint64_t, std::uint32_t> letters_;
   const std::unique_ptr<failed_messages> failed_;
   std::unique_ptr<partition_loader> loader_;  ///< until the partition is open
 
@@ -327,6 +341,8 @@ class partition final : private persister::commit_hook {
   std::deque<delivery_outcome> postponed_;  ///< they keep their permits
   /// The deliveries whose predecessor in a run has no outcome yet, with their own if they have one.
   std::map<std::uint64_t, std::optional<delivery_outcome>> followers_;
+  /// By the message's number. One with an answer has heard a success.
+  std::multimap<std::uint64_t, std::unique_ptr<late_listener>> late_listeners_;
   poison_search search_{state_.alone, state_.suspects};
   blame_token token_;
 
