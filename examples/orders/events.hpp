@@ -37,8 +37,8 @@ struct look_up {
   using reply = progress;
 };
 
-// An order's handler may run again from its beginning. The next two requests therefore use the
-// order's id as their idempotency key: a repeat gets the first reply, and changes nothing.
+// A client may place an order again, which is a new message with new derived keys. The next two
+// requests therefore use the order's id as their idempotency key, and a repeat changes nothing.
 
 /// Of one piece.
 struct price {

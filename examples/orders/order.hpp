@@ -11,7 +11,7 @@
 /// Processes one order: reserves the goods, charges the account and commits the result.
 ///
 /// If this handler is interrupted, by a crash or by the loss of its node, it runs again from its
-/// beginning, on another node perhaps. So every request that it sends must be safe to repeat.
+/// beginning, on another node perhaps. Its requests to durable actors take effect once.
 class order : public coppice::durable<progress, place, forget, look_up> {
  public:
   order(coppice::ref<reserve> stock, coppice::ref<charge> payment, coppice::ref<order_ended> ended)
