@@ -35,9 +35,11 @@ void derived_keys::resume(const saved_counts_by_origin& saved) {
   if (const auto found = saved.find(origin_); found != saved.end()) counts_ = found->second.counts;
 }
 
-request_key derived_keys::next(std::string_view receiver) {
-  const std::uint64_t earlier = counts_[route_hash(receiver)]++;
-  return {digest_of(origin_ + std::to_string(earlier), receiver), true, ttl_};
+derived_keys::issued derived_keys::next(std::string_view receiver, std::uint64_t content) {
+  const std::uint64_t scope = route_hash(receiver), request = scope ^ content;
+  if (auto retried = failed_.extract(request)) return {std::move(retried.mapped()), request};
+  const std::uint64_t earlier = counts_[scope]++;
+  return {{digest_of(origin_ + std::to_string(earlier), receiver), true, ttl_}, request};
 }
 
 }  // namespace coppice::detail

@@ -25,21 +25,20 @@ class [[nodiscard]] durable_ask {
  public:
   using reply = detail::reply_of<E>;
 
-  auto make_awaiter() noexcept { return asked_.make_awaiter(); }
+  auto make_awaiter() noexcept { return awaiter{this, asked_.make_awaiter()}; }
 
   /// Changes made by `f` are committed as a separate turn, or with the turn that is suspended when
   /// `f` runs. If that is the turn of another message and can return an error, `f` waits for it.
+  /// If the turn that has asked is rolled back first, `f` does not run.
   template <class F>
   void then(F f) && {
-    auto in_turn =
-        [by = by_,
-         next = detail::persister::continuation{by_->turn_number(), by_->keyed(), std::move(key_)},
-         f = std::move(f)](result<reply> answer) mutable {
-          next.body = [body = std::move(f), got = std::move(answer)]() mutable {
-            body(std::move(got));
-          };
-          by->continue_with(std::move(next));
-        };
+    auto in_turn = [by = by_, next = by_->continuation_of(std::move(issued_.key)),
+                    f = std::move(f)](result<reply> answer) mutable {
+      next.body = [body = std::move(f), got = std::move(answer)]() mutable {
+        body(std::move(got));
+      };
+      by->continue_with(std::move(next));
+    };
     std::move(asked_).then(std::move(in_turn));
   }
   template <detail::task_continuation<reply> F>
@@ -53,21 +52,42 @@ class [[nodiscard]] durable_ask {
   friend class durable;
   durable_ask(detail::persister& by, detail::cell* to, E&& event, std::int64_t ms)
       : by_(&by),
-        key_(by.next_key(to, detail::event_type_of<E>, actor_key_in(event))),
+        issued_(by.next_key(to, detail::event_type_of<E>, actor_key_in(event), content_of(event))),
         asked_(start(to, std::move(event), ms)) {}
 
+  struct awaiter {
+    bool await_ready() const noexcept { return inner.await_ready(); }
+    template <class P>
+    void await_suspend(std::coroutine_handle<P> h) const noexcept {
+      inner.await_suspend(h);
+    }
+    result<reply> await_resume() const {
+      result<reply> outcome = inner.await_resume();
+      if (!outcome) of->by_->on_request_failed(std::move(of->issued_));
+      return outcome;
+    }
+
+    durable_ask* of;
+    decltype(std::declval<asked<E>&>().make_awaiter()) inner;
+  };
+
+  static std::uint64_t content_of([[maybe_unused]] const E& event) {
+    if constexpr (detail::has_payload_hash<E>) return detail::payload_hash(event);
+    else return 0;
+  }
   static std::string actor_key_in([[maybe_unused]] const E& event) {
     if constexpr (detail::keyed_event<E>) return detail::key_of(event);
     else return {};
   }
   asked<E> start(detail::cell* to, E&& event, std::int64_t ms) {
     detail::asker_with_key<detail::persister> asker{
-        *by_, key_.text.empty() ? nullptr : std::make_unique<const detail::request_key>(key_)};
+        *by_, issued_.key.text.empty() ? nullptr
+                                       : std::make_unique<const detail::request_key>(issued_.key)};
     return detail_asked::make<E>(asker, to, std::move(event), ms);
   }
 
   detail::persister* by_;
-  detail::request_key key_;
+  detail::derived_keys::issued issued_;
   asked<E> asked_;
 };
 

@@ -17,6 +17,18 @@ namespace {
 
 thread_local std::shared_ptr<durable_place> place_now;
 
+void tag_with_local_id(node& message, std::uint64_t id, core& home) {
+  owned_span& span = static_cast<traced_node&>(message).trace;
+  trace_context origin = span ? span->origin : trace_context{};
+  origin.deferral = {.sender = deferred_output::replay_sender, .id = id};
+  owned_span tagged{new trace_span{home.traces, origin}};
+  if (span) {
+    span->fail("retried", nullptr);
+    tagged->record.name = span->record.name;
+  }
+  span = std::move(tagged);
+}
+
 }  // namespace
 
 shared_place::shared_place(std::shared_ptr<durable_place> x) noexcept : place_(std::move(x)) {}
@@ -30,10 +42,11 @@ const std::shared_ptr<durable_place>& place_of_new::current() noexcept { return 
 
 void durable_place::replay(cell& here) noexcept {
   node_queue events;
-  const auto take_events = [&events](output_list& from) {
+  const auto take_events = [&events, &here](output_list& from) {
     output_list sends;
     while (deferred_output* const x = from.pop()) {
       if (node* const event = x->take_back()) {
+        if (x->local_id != 0) tag_with_local_id(*event, x->local_id, here.home());
         event->next = nullptr;
         events.append(event);
         delete x;

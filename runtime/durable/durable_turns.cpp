@@ -76,12 +76,12 @@ dispatch_result durable_turns::end(persister& k, node* x, cell& here) {
     return dispatch_result::done;
   }
   here.detach_in_hand();
-  k.end_one_way(x);
+  k.end(new deferred_event{here.home(), x});
   return dispatch_result::kept;
 }
 
 void durable_turns::end_coroutine(persister& k, node* x) {
-  if (x && x->type->counted()) return k.end_one_way(x);
+  if (x && x->type->counted()) return k.end(new deferred_event{k.here().home(), x});
   if (x) destroy(x);
   k.end(nullptr);
 }

@@ -447,6 +447,7 @@ void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
       now + clock_lag_ms(home) + (ttl_ == 0 ? ttl : std::min(ttl, ttl_));
   expect_key_expiry(home, now, usual_expiry);
   persister_.will_add_rows();
+  persister_.on_reply_stored();
   if (is_catalogued_) {
     persister_.will_store(persister_.group_id(), {data_role::request, &event_schema_, request_});
     persister_.will_store(persister_.group_id(), {data_role::reply, &reply_schema_, request_});

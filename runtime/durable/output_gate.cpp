@@ -54,19 +54,6 @@ deferred_event::~deferred_event() {
   destroy(event_);
 }
 
-node* deferred_event::take_back() noexcept {
-  if (event_ && local_id_ != 0) {
-    owned_span& span = static_cast<traced_node*>(event_)->trace;
-    trace_context origin = span ? span->origin : trace_context{};
-    origin.deferral = {.sender = replayed, .id = local_id_};
-    if (span) span->fail("retried", nullptr);
-    auto* const tagged = new trace_span{home_.traces, origin};
-    if (span) tagged->record.name = span->record.name;
-    span = owned_span{tagged};
-  }
-  return std::exchange(event_, nullptr);
-}
-
 const request* deferred_event::asked() const noexcept {
   return event_ && is_one_way_request(*event_) ? static_cast<const request*>(event_) : nullptr;
 }

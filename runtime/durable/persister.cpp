@@ -101,8 +101,11 @@ void persister::update_input() noexcept {
 void persister::fail(exit_reason::kind how, const error& why) {
   commits_.on_failure();
   if (in_turn())
-    if (node* event = here_.take_waiting_event())
-      unsent_.add(new deferred_event{here_.home(), event, origin_.local_id});
+    if (node* event = here_.take_waiting_event()) {
+      auto* const aborted = new deferred_event{here_.home(), event};
+      aborted->local_id = origin_.local_id;
+      unsent_.add(aborted);
+    }
   here_.kill(exit_reason{how, why.why()});
 }
 
@@ -266,6 +269,7 @@ void persister::retry_later() {
 }
 
 task<> persister::flush() {
+  run_postponed();
   const bool expects_retries = (context_.nodes > 1 || record_has_replies_) &&
                                here_.now() - last_request_at_ <= replies_are_kept_ms;
   if (is_idle() && commits_.version() != 0 && !expects_retries &&

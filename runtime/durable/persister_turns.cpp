@@ -4,6 +4,7 @@
 
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/lasting_limit_private.hpp>
+#include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/commit_gaps_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
@@ -197,6 +198,7 @@ void persister::undo_turn() {
   }
   turn_.is_undone = has_written() || has_sent();
   turn_.changed = turn_.lent = turn_.adds_rows = false;
+  if (is_undone_) *is_undone_ = true;
   watched_.clear();
   turn_output_ = {};
   rows_.discard_turn();
@@ -258,11 +260,12 @@ task<> persister::save() {
     throw std::logic_error{
         "a handler of `activity_result`, `connected` or `disconnected` cannot `commit`; `deliver` "
         "a message that does the rest"};
+  detect_changes();
+  if (!refusal_) save_request_counts();
   auto ending = end_if_refused();
   co_await ending;
-  detect_changes();
   watch_state();
-  save_request_counts();
+  is_undone_.reset();
   stage_turn(nullptr);
   turn_.saved = true;
   turn_.has_snapshot = false;
@@ -280,9 +283,13 @@ void persister::end(deferred_output* x) {
   detect_changes();
   if (!dedup_.requests.empty()) [[unlikely]]
     forget_request_counts(x);
-  if (!origin_.identity.empty()) origin_ = {};
+  if (!origin_.identity.empty()) {
+    if (x) x->local_id = origin_.local_id;
+    origin_ = {};
+  }
+  is_undone_.reset();
   if (!postponed_.empty()) [[unlikely]]
-    post_continuations();
+    incarnation_ref{here_}.post([this] { run_postponed(); });
   turn_.now = turn_state::phase::closed;
   mark_ = nullptr;
   if (commits_.has_failed()) return x ? unsent_.add(x) : void();

@@ -36,6 +36,7 @@ const node_type lease_news::type_record{&discard, nullptr, node_kind::control};
 
 void keyed_group::router::accept(std::string&& key, node* x, bool was_held) {
   const bool is_request = x->type->kind == node_kind::request;
+  if (durable_ && is_one_way(*x)) last_one_way_at_ = now();
   if (!accepts(key, is_request)) {
     if (!is_request) return take_event(std::move(key), x, was_held);
     return refuse(static_cast<request*>(x), errc::moved,
@@ -239,7 +240,12 @@ bool keyed_group::router::on_left(entry& e, leftover* left) {
 /// The actors of a drained node go on to their owners, and so do the messages that wait here.
 placement_shell::stop_work keyed_group::router::prepare_stop() {
   using enum placement_shell::stop_work;
-  if (!rules().has_successor() && rules().knows_hosts()) return none;
+  if (!rules().has_successor() && rules().knows_hosts()) {
+    // All hosts are stopping, and would not wait for the messages behind a window.
+    const bool is_sending = release_held_events();
+    const bool is_receiving = now() < last_one_way_at_ + placement::poll_ms;
+    return is_sending || is_receiving ? messages : none;
+  }
   if (leaving_) moves_.hurry();
   if (leaving_ && moves_.has_actors()) return actors;
   // A sender that has paused routes by what it knew before, and so may still send to this node.

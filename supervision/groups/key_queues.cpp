@@ -58,13 +58,33 @@ bool keyed_group::router::serve_event(const std::string& key, std::uint64_t orde
                                       waiting_message& x) {
   using enum placement::destination::kind;
   const placement::destination to = rules().route(key, now());
-  if (is_refusing() || (to.what == no_host && now() - x.since >= event_wait_for_host_ms))
+  if (to.what != no_host) host_seen_at_ = now();
+  if (is_refusing() ||
+      (to.what == no_host && now() - std::max(x.since, host_seen_at_) >= event_wait_for_host_ms))
     discard(x.event, dead_letter_reason::stopped, *group_.cell_);
   else if (group_.cell_->state() == cell_state::stopping ||
            !send_event(key, x.event, order, x.was_held))
     return false;
   held_reserve_.settle(--held_events_, max_held_events);
   return true;
+}
+
+/// Sends the one-way messages behind each window after those in it. They have no ids, and so need
+/// no acknowledgements. Returns whether any are left for a host.
+bool keyed_group::router::release_held_events() {
+  if (held_events_ == 0 || !durable_) return false;
+  for (auto& [key, q] : queues_) {
+    const std::optional<std::size_t> place = pending_->place_of(key);
+    for (auto& all = q.messages; place && !all.empty() && all.begin()->second.event;
+         all.erase(all.begin())) {
+      node* const x = all.begin()->second.event;
+      if (*place == placement::here) group_.serve(std::string{key}, x, true);
+      else forward_event(x, static_cast<std::uint32_t>(*place), true);
+      held_reserve_.settle(--held_events_, max_held_events);
+    }
+  }
+  serve_all();
+  return held_events_ > 0 && !rules().candidates().empty();
 }
 
 /// A request fails just before its caller's deadline, so that the caller learns the reason.

@@ -124,6 +124,7 @@ class keyed_group::router final : placement_shell::owner {
   void serve(const std::string& key, bool has_new_route);
   void serve_all();
   bool serve_event(const std::string& key, std::uint64_t order, waiting_message& x);
+  bool release_held_events();
   void give_up_waiting(waiting_message& x);
   void plan_retry(known_queue& q);
   void set_alarm();
@@ -173,6 +174,8 @@ class keyed_group::router final : placement_shell::owner {
   std::size_t held_events_ = 0;  ///< the one-way messages in `queues_`
   reserve_share held_reserve_;
   wait_budget budget_{*group_.cell_};
+  tick host_seen_at_ = 0;  ///< when a waiting one-way message last had a host
+  tick last_one_way_at_ = -placement::poll_ms;  ///< for a durable key, from another node
   tick scan_at_ = 0;  ///< when to look for actors that run on the wrong node; zero: never
   tick review_at_ = 0;  ///< when to look at the moves again; zero: never
   std::uint64_t listed_view_ = 0;  ///< the last one whose foreign keys were listed

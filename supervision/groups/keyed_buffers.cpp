@@ -138,9 +138,12 @@ std::string keyed_group::inherited_state(const cell& actor) {
 /// The caller flushes the key afterwards.
 void keyed_group::receive(const std::string& key, moving_item x) {
   // A bypass has recalled the request, so its retry may have been answered already.
-  if (x.kind == moved_kind::placeholder && cell_->type().durable &&
-      context_of(*cell_).may_have_two_owners)
+  const bool is_request =
+      x.kind == moved_kind::placeholder || (x.message && is_one_way_request(*x.message));
+  if (is_request && cell_->type().durable && context_of(*cell_).may_have_two_owners) {
+    if (x.message) destroy(x.message);
     return;
+  }
   key_buffer& held = buffer_of(key);
   held.placeholders_due = cell_->now() + placement::patience_ms;
   if (x.kind != moved_kind::start || held.is_kept) return held.add(std::move(x));

@@ -13,6 +13,13 @@ bool pending_asks_by_key::has(const std::string& key) const {
   return !keys_.empty() && keys_.contains(key);
 }
 
+std::optional<std::size_t> pending_asks_by_key::place_of(const std::string& key) const {
+  const std::lock_guard lock{mutex_};
+  const auto found = keys_.find(key);
+  if (found == keys_.end() || found->second.in_flight == 0) return std::nullopt;
+  return found->second.at;
+}
+
 std::vector<std::string> pending_asks_by_key::take_answered() {
   const std::lock_guard lock{mutex_};
   return std::exchange(answered_, {});

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -49,6 +50,8 @@ class pending_asks_by_key {
 
   /// Whether any request is pending for the key.
   bool has(const std::string& key) const;
+  /// Where the key's requests are in flight; nothing if there are none.
+  std::optional<std::size_t> place_of(const std::string& key) const;
   /// The keys whose waiting messages have had a reply to wait for since the last call.
   std::vector<std::string> take_answered();
 

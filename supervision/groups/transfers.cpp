@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/deadline.hpp>
+#include <coppice/actors/detail/one_way_request.hpp>
 #include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/actors/log.hpp>
 
@@ -39,6 +40,29 @@ bool is_request(const moving_item& x) noexcept {
   return x.message && x.message->type->kind == node_kind::request;
 }
 
+/// Gives a `one_way_request` the id that it had on its previous node. Nothing waits for its answer.
+class moved_sender final : public answer_sink {
+ public:
+  moved_sender(std::string node, std::uint64_t number, cell& group)
+      : node_(std::move(node)),
+        mark_{.from = node_, .number = number, .repeated = true},
+        group_(&group) {}
+
+  void answered(request* x) noexcept override {
+    // A key that moves again returns it, after its next node has got it.
+    if (x->failed() && x->status != errc::moved)
+      group_->home().dead(dead_letter_reason::unconfirmed, x->type->event, group_.get());
+    destroy(x);
+    delete this;
+  }
+  const call_mark* mark() const noexcept override { return &mark_; }
+
+ private:
+  const std::string node_;
+  const call_mark mark_;
+  const cell_ptr group_;
+};
+
 }  // namespace
 
 moving_codec codec_of(const event_type& event) noexcept {
@@ -66,6 +90,11 @@ std::optional<moving_item> unpack(const transfer_item& x, const transfer_page& p
     ref_table table{x.shape.contains('r') ? page.refs : std::vector<ref<>>{}};
     reader from = bounded_reader(x.fields, &table);
     made.message = codec.decode(from);
+  }
+  if (made.message && x.kind == moved_kind::message && x.number != 0) {
+    request* const carrier = new one_way_request{made.message, group.now()};
+    carrier->from(new moved_sender{x.name, x.number, group});
+    return moving_item{.message = carrier};
   }
   if (made.message) return made;
   group.home().dead(
@@ -150,7 +179,7 @@ std::size_t transfers::pack(const std::string& key, moving_items& from, moving_i
   while (!from.empty() && bytes < room) {
     const moving_item& x = from.front();
     transfer_item item{x.kind, key, x.name, x.at - group_.now(), x.number};
-    if (is_request(x)) {
+    if (x.message && has_caller(*x.message)) {
       const auto& asked = *static_cast<const request*>(x.message);
       const call_mark* const mark = asked.mark();
       item = {moved_kind::placeholder, key, std::string{mark->from}, asked.until - group_.now(),
@@ -158,7 +187,13 @@ std::size_t transfers::pack(const std::string& key, moving_items& from, moving_i
     } else if (x.message) {
       const moving_codec codec = owner_.codec_for(*x.message->type->event);
       writer to{item.fields, &table};
-      codec.encode(x.message, to);
+      codec.encode(&carried_event(*x.message), to);
+      // Its sender may have ended. Otherwise that sends it again, which the id makes harmless.
+      if (is_request(x)) {
+        const call_mark& mark = *static_cast<const request*>(x.message)->mark();
+        item.name = mark.from;
+        item.number = mark.number;
+      }
       item.event = name_in_transfer(*codec.event);
       item.shape = codec.shape();
       if (const trace_span* const span = span_of(*x.message); span && span->has_context()) {

@@ -158,6 +158,28 @@ task<result<done>> charge_around_commit(order* self, shop_site* s) {
   co_return s->outcome();
 }
 
+/// Fills the purse if the charge is refused, and charges again.
+task<result<done>> charge_with_retry(order* self, shop_site* s) {
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    auto asked = self->ask(s->purses, charge{.cents = 150}, 5s);
+    const auto charged = co_await asked;
+    if (charged) break;
+    auto filling = self->ask(s->purses, queued_charge{.cents = -300}, 5s);
+    const auto filled = co_await filling;
+    REQUIRE(filled);
+  }
+  co_return s->outcome();
+}
+
+task<result<done>> refuse_after_commit(order* self, shop_site* s) {
+  auto asked = self->ask(s->purses, look{}, 5s);
+  const auto found = co_await asked;
+  self->change() = found.value();
+  auto committed = commit(*self);
+  co_await committed;
+  co_return fail("the order is refused");
+}
+
 task<result<done>> charge_with_time(order* self, shop_site* s, std::optional<error>* refusal) {
   const std::int64_t now = wall_time(*self).time_since_epoch() / 1ms;
   auto asked = self->ask(s->purses, charge{.cents = 10, .at = now}, 5s);
@@ -224,6 +246,22 @@ TEST_CASE("a turn that an earlier build has begun derives the same keys, from it
   CHECK(s.cents() == 80);
   CHECK(s.run.ask(s.orders, place{.request = "first"}));
   CHECK(s.cents() == 80);
+}
+
+TEST_CASE("a handler's own retry of a refused request is the same request in a later run") {
+  shop_site s;
+  s.what = [&](order& self) { return charge_with_retry(&self, &s); };
+  s.enqueue();
+  CHECK(s.runs == 3);
+  CHECK(s.cents() == 250);
+}
+
+TEST_CASE("a turn whose error is stored leaves no counts in the record") {
+  shop_site s;
+  s.what = [&](order& self) { return refuse_after_commit(&self, &s); };
+  for (const std::string& key : numbered(50))
+    REQUIRE_FALSE(s.run.ask(s.orders, place{.request = key}));
+  CHECK(s.store.records().all().at("s/orders/o").value.size() < 200);
 }
 
 TEST_CASE("a queued order succeeds once its account is filled, and a read stores no reply") {

@@ -25,6 +25,7 @@ struct book {
   int cents = 0;
   int committed_first = 0;  ///< is added and committed before the rest
   bool erases = false;
+  bool asks_auditor = false;  ///< as `ask_auditor` does, with a later reply
   static constexpr auto key = &book::id;
   using reply = done;
 };
@@ -54,6 +55,7 @@ constexpr table<int, int> prices{.name = "prices"};
 struct observations {
   int starts = 0, runs = 0;
   int closed_for = 0;  ///< so many runs return `retry_later`
+  std::chrono::milliseconds takes{10};
   texts heard{};
   bool works = true;
 };
@@ -87,7 +89,8 @@ class till : public durable<balance, book, book_once, ask_auditor, get_report, r
     deliver(*this, accounts_, note{"b", text});
     if (b.cents < 0) remind_after(*this, "overdraft", 1h, ring{});
     if (b.erases) erase();
-    auto waited = pause(10ms);
+    if (b.asks_auditor) audit(30);
+    auto waited = pause(seen_.takes);
     co_await waited;
     if (seen_.closed_for-- > 0) co_return retry_later("the ledger is closed");
     if (!is_covered) co_return fail("not enough money");
@@ -99,9 +102,7 @@ class till : public durable<balance, book, book_once, ask_auditor, get_report, r
     return done{};
   }
   done on(const ask_auditor&) {
-    ask(accounts_, slow_note{"auditor", "", 3}, 1s).then([this](const result<done>&) {
-      ++change().cents;
-    });
+    audit(3);
     return {};
   }
   task<report> on(const get_report&) {
@@ -114,6 +115,12 @@ class till : public durable<balance, book, book_once, ask_auditor, get_report, r
   }
 
  private:
+  void audit(int takes_ms) {
+    ask(accounts_, slow_note{"auditor", "", takes_ms}, 1s).then([this](const result<done>&) {
+      ++change().cents;
+    });
+  }
+
   observations& seen_;
   const ref<note> listener_;
   const keyed_ref<account> accounts_;
@@ -206,4 +213,25 @@ TEST_CASE("a continuation keeps its change if another message's turn fails meanw
   for (int i = 0; i < 3; ++i) s.run.send(s.tills, book{.cents = -30});
   s.run.advance(1s);
   CHECK(s.look().cents == 1);
+}
+
+TEST_CASE("a continuation that waits for another message's turn runs before the actor stops") {
+  till_site s;
+  REQUIRE(s.seen_by("auditor").empty());
+  REQUIRE(s.run.ask(s.tills, ask_auditor{}));
+  s.seen.takes = 500ms;
+  s.run.send(s.tills, book{.cents = -30});
+  s.run.advance(300ms);
+  s.stop();
+  s.start();
+  CHECK(s.look().cents == 1);
+}
+
+TEST_CASE("the continuations of a turn that is rolled back do not run") {
+  till_site s;
+  s.seen.closed_for = 5;
+  REQUIRE(s.run.ask(s.deposits, book{.cents = 100, .asks_auditor = true}));
+  s.run.advance(10min);
+  CHECK(s.look().cents == 101);
+  CHECK(s.seen_by("auditor").size() == 1);
 }

@@ -174,3 +174,36 @@ TEST_CASE("a node that stops first hands over the sends that wait behind its win
   s.run.advance(1min);
   CHECK(s.ask(1, look{"slow"}).value().value == 3'000);
 }
+
+TEST_CASE("a backlog of sends follows its key after its sender has ended") {
+  site s;
+  for (int i = 0; i < 600; ++i) s.send(0, add{.id = key_number(i % 6), .takes_ms = 500});
+  s.stop(0);
+  s.stop(1);
+  s.stop(2);
+  s.run.advance(1min);
+  s.run.start(0);
+  s.run.advance(5s);
+  CHECK(s.count_with(100, 6) == 6);
+}
+
+TEST_CASE("a stop of the whole cluster keeps the sends that wait behind a window") {
+  site s{{.callers = 0, .hosts = 3}};
+  s.run.run_on(0, [&s](testing::simulated_node& n) {
+    for (int i = 0; i < 15'000; ++i) n.run().send(s.groups[0], add{key_number(i % 6)});
+  });
+  s.run.advance(1ms);
+  for (std::size_t node = 0; node < 3; ++node) s.run.shut_down(node);
+  s.run.advance(30s);
+  s.start();
+  CHECK(s.count_with(2'500, 6) == 6);
+}
+
+TEST_CASE("sends that have waited long behind a window survive a restart of the only host") {
+  site s{{.hosts = 1}};
+  for (int i = 0; i < 3'000; ++i) s.send(0, add{.id = "slow", .takes_ms = 10});
+  s.run.advance(12s);
+  s.restart_hosts();
+  s.run.advance(30s);
+  CHECK(s.ask(0, look{"slow"}).value().value == 3'000);
+}

@@ -193,7 +193,7 @@ totals play(std::uint64_t seed, bool has_operator = false) {
   l.store.outage(false);
   run->start();
   run->advance_until([&] { return run->all_up(); }, 20s);
-  run->advance(25s);
+  run->advance(45s);  // the backlog takes up to 30 s
   for (int k = 0; k < keys; ++k) {
     auto asked = (*run)[0].run().begin_ask(statements[0], statement{std::to_string(k)}, 10s);
     REQUIRE(run->advance_until([&] { return asked.answered(); }, 11s));

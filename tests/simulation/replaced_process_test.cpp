@@ -170,6 +170,7 @@ TEST_CASE("a replaced process that rejoins its cluster adds no attempts or backo
 TEST_CASE("max_attempts limits a handler's refused requests once no process competes") {
   constexpr int keys = 20;
   overlap test{1, 2};
+  test.store.lose_one_reply_in(0);  // a lost reply to `commit` would repeat a run
   test.use_from_newer("asked");
   test.run.end(overlap::newer, testing::crash::killed);
   test.run.advance(200s);

@@ -7,6 +7,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace coppice::detail {
 
@@ -25,6 +26,11 @@ using saved_counts_by_origin = std::map<std::string, saved_counts>;
 /// ones. See docs/internals/idempotency.md. Pure.
 class derived_keys {
  public:
+  struct issued {
+    request_key key{};
+    std::uint64_t request = 0;  ///< a hash of its receiver and its content
+  };
+
   /// `record`: the actor's key in the store. `identity`: what all runs of the turn share, and no
   /// other turn of that actor has. `ttl`: see `request_key`.
   derived_keys(std::string_view record, std::string_view identity, std::int64_t ttl);
@@ -34,13 +40,17 @@ class derived_keys {
   const request_counts& counts() const noexcept { return counts_; }
   /// Continues from what an earlier run has committed, if it has.
   void resume(const saved_counts_by_origin& saved);
-  /// `receiver`: names the receiving actor and the event's type.
-  request_key next(std::string_view receiver);
+  /// `receiver`: names the receiving actor and the event's type. `content`: a hash of the event.
+  issued next(std::string_view receiver, std::uint64_t content);
+  /// The next equal request is a retry, and gets the same key. Otherwise a run in which the first
+  /// attempt succeeds would apply it beside the retry of an earlier run.
+  void on_failed(issued x) { failed_.emplace(x.request, std::move(x.key)); }
 
  private:
   std::string origin_;
   std::int64_t ttl_;
   request_counts counts_;
+  std::multimap<std::uint64_t, request_key> failed_;  ///< by `issued::request`
 };
 
 }  // namespace coppice::detail

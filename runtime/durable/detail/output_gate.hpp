@@ -41,6 +41,10 @@ class deferred_output {
   virtual void abandon() noexcept {}
 
   deferred_output* next = nullptr;
+  /// Of its message, if the turn has derived keys from one; else 0. A replay carries it in a
+  /// `deferral_tag` with the sender `replay_sender`.
+  std::uint64_t local_id = 0;
+  static constexpr std::uint64_t replay_sender = 2;
 };
 
 /// Delivers nothing, but forces a version check of the record.
@@ -100,15 +104,10 @@ class output_list {
 /// A one-way message that waits for its commit, or an event whose turn was aborted.
 class deferred_event final : public deferred_output {
  public:
-  /// The `deferral_tag::sender` of an event that is handled again with its `local_id`.
-  static constexpr std::uint64_t replayed = 2;
-
-  /// `local_id`: from which the turn has derived keys; 0: it has not used one.
-  deferred_event(core& home, node* event, std::uint64_t local_id = 0) noexcept
-      : home_(home), event_(event), local_id_(local_id) {}
+  deferred_event(core& home, node* event) noexcept : home_(home), event_(event) {}
   ~deferred_event() override;
   void release() noexcept override { destroy(std::exchange(event_, nullptr)); }
-  node* take_back() noexcept override;
+  node* take_back() noexcept override { return std::exchange(event_, nullptr); }
   const node* event() const noexcept override { return event_; }
   const request* asked() const noexcept override;
   bool succeeded() const noexcept override { return true; }
@@ -116,7 +115,6 @@ class deferred_event final : public deferred_output {
  private:
   core& home_;
   node* event_;
-  std::uint64_t local_id_;
 };
 
 /// An event or a request for another actor.

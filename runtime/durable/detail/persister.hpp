@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -179,8 +180,6 @@ class persister {
   void add_row(store::piece x);
   /// Ends the turn; `x` is its reply or its event, and may be null.
   void end(deferred_output* x);
-  /// The same for a message that gets no reply. It waits for the commit, to be handled again.
-  void end_one_way(node* x) { end(new deferred_event{here_.home(), x, origin_.local_id}); }
   /// The handler has returned an error: drops what the turn has done since it began or was last
   /// saved, apart from its requests. Does nothing unless the turn began with `may_fail`.
   void undo_turn();
@@ -197,18 +196,26 @@ class persister {
   // ---- requests: persister_requests.cpp ---------------------------------------------------------
   /// What follows a request's reply.
   struct continuation {
-    std::uint64_t turn = 0;  ///< the `turn_number` of the request
+    std::uint64_t turn = 0;  ///< the number of the turn that has asked
+    std::shared_ptr<const bool> is_undone{};  ///< whether that was rolled back; null: it cannot be
     keyed_request keyed{};
     request_key key{};  ///< of the request
     std::move_only_function<void()> body{};
   };
   /// The turn has an idempotency key, which replaces its message's id in `next_key`.
   void derive_keys_from(std::string identity, std::int64_t ttl) noexcept;
-  /// The key for the turn's next request. `key`: that of the event's actor. Empty text: none.
-  request_key next_key(const cell* to, const event_type& event, std::string_view key);
+  /// No repeat of the turn's request will run its handler.
+  void on_reply_stored() noexcept { origin_.is_key = false; }
+  /// The key for the turn's next request; its text is empty if there is none. `key`: that of the
+  /// event's actor. `content`: a hash of the event.
+  derived_keys::issued next_key(const cell* to, const event_type& event, std::string_view key,
+                                std::uint64_t content);
+  /// The handler has awaited that request, and has got an error.
+  void on_request_failed(derived_keys::issued failed);
   /// As `cell::ask`; the request leaves when all earlier turns are committed.
   void ask(cell* to, request* x, waiting& w, std::int64_t ms);
-  std::uint64_t turn_number() const noexcept { return turn_number_; }
+  /// The continuation of a request that the running code has made, without its body.
+  continuation continuation_of(request_key key);
   /// Runs `next` as a turn of its own, or within the one that is suspended.
   void continue_with(continuation next);
 
@@ -286,6 +293,7 @@ class persister {
     std::string identity{};  ///< see `derived_keys`; empty: it is not known yet
     std::int64_t ttl = 0;
     bool is_key = false;  ///< `identity` is an idempotency key
+    bool is_continuation = false;  ///< so the suspended turn's message is not its own
     std::uint64_t local_id = 0;  ///< of a message that has no other id
     std::unique_ptr<derived_keys> keys{};  ///< null before the first request
   };
@@ -355,7 +363,7 @@ class persister {
   void save_request_counts();
   /// `x`: as for `end`.
   void forget_request_counts(const deferred_output* x);
-  void post_continuations();
+  void run_postponed();
 
   // persister_outbox.cpp
   void stage_outbox();
@@ -413,7 +421,8 @@ class persister {
   keyed_request keyed_;
   turn_origin origin_;
   std::uint64_t turn_number_ = 0;
-  std::vector<continuation> postponed_;  ///< until it ends
+  std::shared_ptr<bool> is_undone_;  ///< for its continuations since its last save; may be null
+  std::list<continuation> postponed_;  ///< until it ends
   bool replays_read_ = false;  ///< its request was executed before, and changed nothing
   output_list turn_output_;
   std::vector<std::byte> watched_;  ///< the state at `watch_state`; empty: it is not watched
