@@ -43,7 +43,8 @@ target_link_libraries(bench_counter_service PRIVATE coppice_runtime)
 add_executable(bench_service_rows EXCLUDE_FROM_ALL service_rows.cpp peers/redis_reference.cpp)
 target_include_directories(bench_service_rows PRIVATE .)
 target_link_libraries(bench_service_rows PRIVATE hiredis Threads::Threads)
-target_compile_definitions(bench_service_rows PRIVATE
+# For all sources, because clang-tidy checks a header with the options of any one of them.
+add_compile_definitions(
   "BENCH_UNPACK=\"${PROJECT_SOURCE_DIR}/cmake/unpacked.sh\""
   "BENCH_UNPACKED=\"${PROJECT_BINARY_DIR}/servers\"")
 foreach(program coppice_bench bench_service_rows)

@@ -86,7 +86,8 @@ idempotent_event::idempotent_event(const event_type& of_type, const schema& of_s
     : type(of_type),
       own(of_schema),
       beside(key.empty() ? other : nullptr),
-      idempotency_key(beside ? beside->text : std::move(key)) {
+      idempotency_key(std::move(key)) {
+  if (beside) idempotency_key = beside->text;
   if (idempotency_key.empty()) return;
   writer to{fields};
   event.encode(to);

@@ -50,7 +50,8 @@ struct look {
 class purse : public durable<balance, charge, queued_charge, local_charge, look> {
  public:
   result<balance> on(const charge& c) {
-    if ((change().cents -= c.cents) < 0) return fail("not enough money");
+    change().cents -= c.cents;
+    if (state().cents < 0) return fail("not enough money");
     return state();
   }
   done on(const queued_charge& c) { return change().cents -= c.cents, done{}; }

@@ -98,7 +98,8 @@ class till : public durable<balance, book, book_once, ask_auditor, get_report, r
   }
   result<done> on(const book_once& b) {
     ++seen_.runs;
-    if ((change().cents += b.cents) < 0) return fail("not enough money");
+    change().cents += b.cents;
+    if (state().cents < 0) return fail("not enough money");
     return done{};
   }
   done on(const ask_auditor&) {

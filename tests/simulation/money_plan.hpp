@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <utility>
 
 /// The payments of a generated service, and the checks of what its accounts have applied.
 namespace generated::money {

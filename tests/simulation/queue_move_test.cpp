@@ -304,7 +304,7 @@ struct order_state {
 template <class E>
 class order : public durable<order_state, place_order> {
  public:
-  explicit order(ref<E> events) : events_(std::move(events)) {}
+  explicit order(ref<E> queue) : events_(std::move(queue)) {}
   done on(const place_order& p) {
     deliver(*this, events_, E{p.order, change().events++});
     return {};

@@ -151,6 +151,7 @@ result<std::vector<rows>> connection::transact_in_block(std::vector<query> queri
     if (!confirmed) return confirmed.error();
   }
   std::vector<rows> results;
+  results.reserve(wanted.size());
   for (const std::size_t place : wanted) results.push_back(std::move(got->results[place]));
   return results;
 }
