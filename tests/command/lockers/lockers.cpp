@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The builds of one service in one program, for docs/operating/deploying.md and
 // tests/examples/deployments.py. It also compiles with release 0.3, which knows no versions.
+#include <coppice/runtime/durable/commit.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/runtime/http/routes.hpp>
 #include <coppice/runtime/node/node.hpp>
@@ -73,15 +74,19 @@ class locker : public coppice::durable<State, Report> {
     if (bug_ == "keys") throw std::runtime_error{"no such depot"};
   }
 
-  coppice::result<typename Report::reply> on(const Report& r) {
+  coppice::task<coppice::result<typename Report::reply>> on(const Report& r) {
     if (bug_ == "throws") throw std::runtime_error{"a bug"};
     if (bug_ == "exits") std::_Exit(3);
-    if (bug_ == "postpones") return coppice::retry_later("the depot is closed");
+    if (bug_ == "postpones") co_return coppice::retry_later("the depot is closed");
     State& now = this->change();
     now.battery = r.battery;
     ++now.reports;
-    if (bug_ == "writes") return coppice::error{coppice::errc::crashed, "a bug after a change"};
-    return typename Report::reply{.battery = r.battery, .reports = now.reports};
+    if (bug_ == "writes") {
+      auto committed = coppice::commit(*this);
+      co_await committed;
+      co_return coppice::error{coppice::errc::crashed, "a bug after a change"};
+    }
+    co_return typename Report::reply{.battery = r.battery, .reports = now.reports};
   }
 
  private:
