@@ -237,6 +237,9 @@ void cluster_shell::carry_out(peer& p, association_action& a) {
     case kind::dial: carrier_->dial(p.entry.name, p.entry.address); break;
     case kind::send:
       if (a.by_session) {
+        // Otherwise the peer would count its latest messages as dead letters.
+        if (a.frame == frame_kind::goodbye && p.arrivals)
+          p.session->control(frame_kind::ack, wire::write_ack(p.arrivals->ack(now())));
         p.session->control(a.frame, a.payload());
       } else if (c) {
         const std::span<const std::byte> bytes{a.bytes};

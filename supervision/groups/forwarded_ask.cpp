@@ -247,7 +247,11 @@ void give_up(routed_request x, errc code, cause_ptr because) noexcept {
 }
 
 group_news::~group_news() {
-  if (returned.what)
+  // A one-way message that its host has got does not need its sender any more.
+  if (returned.what && returned.what->one_way && returned.call->was_lost()) {
+    returned.call.reset();
+    destroy(returned.what);
+  } else if (returned.what)
     give_up(std::move(returned), errc::stopped,
             make_cause("the target group has ended or is being restarted"));
 }

@@ -192,6 +192,11 @@ bool keyed_group::router::send(routed_request& x) {
 
 void keyed_group::router::send_to(routed_request& x, std::uint32_t to) {
   const bool is_new = !x.call->has_number();
+  // An instance that has started here during a failure may have missed the last scan.
+  if (const std::string& key = x.call->key(); durable_ && to != placement::here &&
+                                              !group_.limits_.alone && group_.all_.contains(key) &&
+                                              !moves_.contains(key))
+    note_forwarded(key);
   // Only durable actors remember request ids across restarts of this node.
   x.call->goes_to(to, !is_new ? 0 : durable_ ? ++context_.last_request_id : x.call->order(), now());
   begin_forwarding(x, ledger_, to, durable_);

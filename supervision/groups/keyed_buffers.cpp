@@ -137,13 +137,6 @@ std::string keyed_group::inherited_state(const cell& actor) {
 
 /// The caller flushes the key afterwards.
 void keyed_group::receive(const std::string& key, moving_item x) {
-  // A bypass has recalled the request, so its retry may have been answered already.
-  const bool is_request =
-      x.kind == moved_kind::placeholder || (x.message && is_one_way_request(*x.message));
-  if (is_request && cell_->type().durable && context_of(*cell_).may_have_two_owners) {
-    if (x.message) destroy(x.message);
-    return;
-  }
   key_buffer& held = buffer_of(key);
   held.placeholders_due = cell_->now() + placement::patience_ms;
   if (x.kind != moved_kind::start || held.is_kept) return held.add(std::move(x));
@@ -176,6 +169,10 @@ result<done> keyed_group::on(const transfer_page& page) {
     if (actor_events_.empty() && next->kind != moved_kind::start)
       find_or_make(std::string{key}, true);
     for (; next != page.items.end() && next->key == key; ++next) {
+      // A bypass has recalled the request, so its retry may have been answered already.
+      const bool is_request = next->kind == moved_kind::placeholder ||
+                              (next->kind == moved_kind::message && next->number != 0);
+      if (is_request && cell_->type().durable && context_of(*cell_).may_have_two_owners) continue;
       moving_codec codec = timer_codec(next->event);
       for (const event_type* const each : actor_events_)
         if (next->kind == moved_kind::message && each->wire_name == next->event)

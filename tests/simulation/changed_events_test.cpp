@@ -398,8 +398,9 @@ class experiment {
     std::size_t dead_letters = finish_work();
     if (plan_.is_compatible() && dead_letters > 0 && !plan_.has_abrupt_faults())
       seen_.violations.emplace_back("a message of a compatible build is a dead letter");
-    // Each build gets the messages that the other could not take.
-    for (int turn = 0; turn < 3 && !(dead_letters == 0 && is_all_applied()); ++turn) {
+    // Each build gets the messages that the other could not take. After an overlap, those of one
+    // key alternate, and wait for each other.
+    for (int turn = 0; turn < 40 && !(dead_letters == 0 && is_all_applied()); ++turn) {
       deploy(turn % 2);
       retry_dead_letters();
       dead_letters = finish_work();
