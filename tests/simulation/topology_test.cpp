@@ -68,13 +68,15 @@ std::string failure_report(const plan& p, const violations& found) {
 /// Only the plans that are `relevant` are played.
 bool finds(planted_fault::rule off, violation_kind expected, std::uint64_t likely_seed,
            bool (*relevant)(const plan&)) {
+  // The search covers 500 seeds. A rare fault may need a later range of them.
+  const std::uint64_t offset = (likely_seed - 1) / 500 * 500;
   const auto fails = [&](std::uint64_t seed) {
-    const plan p = generator::generate(seed);
+    const plan p = generator::generate(offset + seed);
     if (!relevant(p) || !play(p).has(expected)) return false;
     const planted_fault none{nullptr};
     return !play(p).has(expected);
   };
-  return some_seed_fails_without(off, fails, likely_seed);
+  return some_seed_fails_without(off, fails, likely_seed - offset);
 }
 
 }  // namespace
@@ -191,7 +193,7 @@ TEST_CASE("without one of the runtime's rules, a generated topology breaks a gua
     return p.stages[0].broker_partitions > 0 && p.stages[1].is_durable();
   }));
   CHECK(finds(&fault_switches::track_delivery_ranges, lost, 3, no_outbox));
-  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, 382, [](const plan& p) {
+  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, 578, [](const plan& p) {
     return !p.uses_outbox() && p.nodes > 1 && p.has_abrupt_faults();
   }));
 }
