@@ -343,7 +343,8 @@ void persister::remember_outcome(const deferred_output* reply) {
     dedup_.delivered(*which, which->delivery && which->delivery->deadline() <= here_.now());
   }
   if (!which->is_sent_on()) return;
-  // Neither of the last two can be replayed as a read.
+  // A failed turn and a one-way message keep their answers, because a replay as a read would fail
+  // when the handler changes the state.
   dedup_.executed(*which, reply->outcome(), had_effects || turn_.is_undone || asked->one_way);
   // Otherwise a paused node could execute its copy after this one has replied without a change.
   turn_.changed = had_effects || which->repeated;

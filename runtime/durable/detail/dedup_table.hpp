@@ -57,7 +57,7 @@ class dedup_table {
   bool has_unacknowledged() const noexcept;
 
   bool has_answers() const noexcept { return bytes_ > 0; }
-  /// A one-way message without a stored answer counts as new, so its entry leaves a mark.
+  /// Raises `oldest` past the one-way messages. Without its answer, a late copy would count as new.
   void forget_answers();
 
   /// Whether the record is needed even without a state.
