@@ -139,6 +139,16 @@ struct site {
     store.connect(run);
     office_ = run.system().spawn<coppice::queue_office>({.id = "office"});
   }
+  /// A graceful stop would run handlers, whose hooks use the members of a derived site.
+  ~site() {
+    if (tree && !tree->ended())
+      coppice::detail_ref::get(tree->root())->kill(coppice::exit_reason::killed());
+    how.before = behaviour{}.before;
+    how.at_start = behaviour{}.at_start;
+    run.run_until_idle();
+  }
+  site(const site&) = delete;
+  site& operator=(const site&) = delete;
 
   /// Builds the group `accounts`, and then whatever `more` adds.
   void start() {
