@@ -79,6 +79,29 @@ class order : public durable<balance, place> {
   const steps& what_;
 };
 
+/// Charges 10 in a continuation from `started()`, while its first handler is waiting to do the
+/// same.
+class early_order : public durable<balance, place> {
+ public:
+  explicit early_order(keyed_ref<purse> purses) : purses_(std::move(purses)) {}
+  void started() {
+    ask(purses_, look{}, 5s).then([this](const result<balance>&) {
+      ask(purses_, charge{.cents = 10}, 5s).then([](const result<balance>&) {});
+    });
+  }
+  task<done> on(const place&) {
+    auto waiting = pause(100ms);
+    co_await waiting;
+    auto asked = ask(purses_, charge{.cents = 10}, 5s);
+    const auto charged = co_await asked;
+    CHECK(charged);
+    co_return done{};
+  }
+
+ private:
+  const keyed_ref<purse> purses_;
+};
+
 class clerk : public actor<charge, queued_charge> {
  public:
   explicit clerk(keyed_ref<purse> purses) : purses_(std::move(purses)) {}
@@ -102,6 +125,7 @@ struct shop_site : site {
       charges = top.queue<queued_charge>("charges", desk);
       orders = top.keyed<order>({.id = "orders", .idempotency_ttl = ttl_of_orders}, &what);
       queue = top.queue<place>("placed", orders);
+      early_orders = top.keyed<early_order>("early", purses);
       http::routes routes;
       routes.post<charge>("/purses/{id}", purses);
       api = top.add<http::router>("api", routes);
@@ -133,6 +157,7 @@ struct shop_site : site {
   std::vector<ref<charge>> ways;
   ref<queued_charge> charges;
   keyed_ref<order> orders;
+  keyed_ref<early_order> early_orders;
   ref<place> queue;
   ref<http::request> api;
 };
@@ -222,6 +247,30 @@ TEST_CASE("a caller's retry under its idempotency key repeats no request, also a
   // The purses keep their keys for a day, but the order's key has expired.
   s.run.advance(2min);
   REQUIRE(s.run.ask(s.orders, place{.request = "first"}));
+  CHECK(s.cents() == 80);
+}
+
+TEST_CASE("a request that is replayed after another process's write repeats no request") {
+  shop_site s;
+  s.failures = 0;
+  s.what = [&](order& self) {
+    ++self.change().cents;
+    if (s.runs == 1) {
+      store::table& rows = s.store.records();
+      const auto stored = rows.read({"s/orders/o"});
+      REQUIRE(stored.version != 0);
+      rows.write({"s/orders/o", stored.version, stored.value});
+    }
+    return charge_order(&self, &s, s.purses);
+  };
+  for (int i = 0; i < 2; ++i) REQUIRE(s.run.ask(s.orders, place{}));
+  CHECK(s.runs == 3);
+  CHECK(s.cents() == 80);
+}
+
+TEST_CASE("a continuation from `started()` does not take the keys of a message's turn") {
+  shop_site s;
+  REQUIRE(s.run.ask(s.early_orders, place{}));
   CHECK(s.cents() == 80);
 }
 
