@@ -91,7 +91,8 @@ set_source_files_properties(http/fetch.cpp http/fetch/redirect.cpp http/fetch/tr
                             PROPERTIES UNITY_GROUP curl)
 # Asio takes longer to compile than all that is done with it: once for those who need it.
 set_source_files_properties(wire/dialler.cpp wire/listener.cpp wire/poller.cpp wire/socket_link.cpp
-                            wire/sockets.cpp wire/credential_watch.cpp PROPERTIES UNITY_GROUP asio)
+                            wire/socket_relay.cpp wire/sockets.cpp wire/credential_watch.cpp
+                            PROPERTIES UNITY_GROUP asio)
 if(NOT CMAKE_UNITY_BUILD_BATCH_SIZE EQUAL 0)  # 0 asks for as few units as possible
   set_source_files_properties(http/client.cpp http/connection.cpp http/connection_requests.cpp
                               http/connection_responses.cpp http/request_reader.cpp http/server.cpp

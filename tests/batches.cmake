@@ -70,7 +70,7 @@ batch(cluster liveness liveness_doubt liveness_options liveness_questions livene
       cluster_log group_hosts mode_overrides optional_peers permissions phi store_agreement
       clock_rules outcomes crash_rules dial_failures peer_announcements bypass_rules)
 batch(cluster cluster configuration liveness_suspended members silent supervisor_calls attacks
-      crowds channel_threads)
+      crowds channel_threads relayed_link)
 
 batch(http api api_modes metrics public_address target websocket_state)
 batch(http client listener hostile server stream tls trouble fetch overload protocol origins buffers lifecycle)
@@ -130,7 +130,8 @@ batch(simulation modes outbox overload contested_queue quarantine announcement d
 batch(simulation channel channel_loss group_client tcp_nodes background actor_model hand_over
       ill_replicas false_alarm forwarder accessors connection_crashes outside memory_store
       testing_page)
-batch(simulation moving_work live_actors placement_stress queue_move keys_in_use paused_node one_way)
+batch(simulation moving_work live_actors placement_stress queue_move keys_in_use paused_node one_way
+      relay)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers uploader progress alarm_table

@@ -26,7 +26,7 @@ real_time_files(actors codec_peers coroutine_constructs deferred_work eventually
                 lifetime missing_threads outside own_thread printer scheduler stall stress
                 busy_workers using_namespace io_poller flood)
 real_time_files(cluster attacks cluster configuration crowds liveness_suspended members silent
-                supervisor_calls channel_threads registry_threads)
+                supervisor_calls channel_threads registry_threads relayed_link)
 real_time_files(command backup bring_up failure_views load modes output pids remote store
                 store_check store_faults tail up whole_nodes identity protocol build_check)
 real_time_files(config kafka mutation)

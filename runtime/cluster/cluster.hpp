@@ -44,6 +44,7 @@ struct member {
   bool absent = false;  ///< beyond its range's `min` and not running, which is normal
   bool bypassed = false;  ///< groups route around it, because it is not responding
   std::uint64_t bypasses = 0;  ///< how often that has begun
+  std::string relay;  ///< the node that relays the connection to it; empty: none does
 };
 
 /// Tells an actor, see `cluster::follow`: first what is thought of each node, then each change.

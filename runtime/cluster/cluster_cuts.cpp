@@ -19,6 +19,7 @@ std::vector<std::string> cluster_shell::cut_peers() const {
 }
 
 bool cluster_shell::discards(connection& c, peer* from, time_point at) {
+  if (c.relay) from = c.relay;
   if (from && at < from->cut_until.load(std::memory_order_relaxed)) {
     c.cut_from = from;
     has_cut_links_ = true;

@@ -46,8 +46,12 @@ void cluster_shell::on_open(const wire::link_ptr& opened) {
     opened->close("the connection was not requested");
     return;
   }
-  c->of = p;
-  p->machine->link_opened(id, true, info.certificate_name, at);
+  if (info.relay.empty()) {
+    c->of = p;
+    p->machine->link_opened(id, true, info.certificate_name, at);
+  } else {
+    on_relayed_link(*p, *c, at);
+  }
   carry_out(*p);
   plan(at);
 }
@@ -133,6 +137,7 @@ bool cluster_shell::on_hello(connection& c, std::span<const std::byte> payload) 
     return false;
   }
   peer* p = find(verdict.peer);
+  c.relay = find(verdict.relay);
   if (discards(c, p, at)) return false;
   c.of = p;
   p->machine->link_opened(c.id, false, verdict.certificate_name, at);
@@ -268,10 +273,13 @@ void cluster_shell::carry_out(peer& p, association_action& a) {
       break;
     }
     case kind::attach: attach(p, a, nullptr); break;
-    case kind::detach:
+    case kind::detach: {
       if (c) c->carries = false;
       p.session->detach();
+      const std::lock_guard lock{p.guard};
+      p.relay.clear();
       break;
+    }
     case kind::session_ended: end_session(p, a); break;
     case kind::digest_differs:
       note(p, weight::warning,
@@ -307,6 +315,7 @@ void cluster_shell::attach(peer& p, const association_action& a, const associati
   detail::liveness_actions todo;
   liveness_->connected(p.index, from_wire(a.peer.incarnation), at, todo);
   carry_out(todo);
+  set_relay(p, a.peer.relay);
 }
 
 void cluster_shell::end_session(peer& p, const association_action& a) {

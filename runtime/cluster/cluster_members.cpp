@@ -46,6 +46,7 @@ std::vector<member> cluster_shell::members() const {
     m.absent = x.absent && x.seen.what != opinion::up && x.seen.what != opinion::suspect;
     m.phi = x.seen.phi;
     m.reason = x.reason;
+    m.relay = x.relay;
     m.since =
         std::chrono::duration_cast<std::chrono::milliseconds>(now() - std::max(x.changed, born_));
     const auto buffered = x.session->buffered();

@@ -106,6 +106,7 @@ void cluster_shell::on_gossip(peer& p, std::span<const std::byte> payload) {
   if (g.answer) liveness_->answered(p.index, *g.answer, now(), todo);
   carry_out(todo);
   on_clock_gossip(p, g);
+  on_relay_gossip(p, g);
   if (g.crashes) on_crash_gossip(p, std::move(*g.crashes));
   if (g.running && optional_peers_) {
     std::vector<detail::peer_index> running;

@@ -20,6 +20,7 @@ struct cluster_shell::connection {
   wire::frame_reader reader;
   peer* of = nullptr;  ///< the peer whose association knows this link
   bool carries = false;  ///< the session
+  peer* relay = nullptr;  ///< the node that relays it
   peer* cut_from = nullptr;  ///< set once data from this peer was discarded
 };
 
@@ -49,6 +50,7 @@ struct cluster_shell::peer {
   node_incarnation linked{};  ///< the peer incarnation of the last link
   time_point next_clock_question{};
   detail::dial_failures failed_dials;  ///< since the last link
+  std::string logged_relay;
 
   const std::shared_ptr<wire::peer_session> session = std::make_shared<wire::peer_session>();
 
@@ -60,6 +62,7 @@ struct cluster_shell::peer {
   std::mutex guard;  ///< guards the state that other threads read
   detail::peer_view seen{};
   std::string reason;
+  std::string relay;  ///< of the link that carries the session
   time_point heard{};
   time_point changed{};  ///< the opinion
 };

@@ -12,6 +12,7 @@
 #include <coppice/runtime/cluster/optional_peers_private.hpp>
 #include <coppice/runtime/cluster/permissions.hpp>
 #include <coppice/runtime/cluster/protocol_conflicts_private.hpp>
+#include <coppice/runtime/cluster/relay_rules_private.hpp>
 #include <coppice/runtime/crash/crash_registry_private.hpp>
 #include <coppice/runtime/wire/association.hpp>
 #include <coppice/runtime/wire/exchange.hpp>
@@ -73,7 +74,12 @@ struct cluster_options {
   std::function<void(const std::vector<detail::mode_override>&)> save_mode_overrides{};
   std::uint64_t build = 0;  ///< see `build_id`
   std::uint32_t protocol = detail::protocol_version;
+  bool uses_relays = true;  ///< see `simulated_network::has_relays`
 };
+
+/// What the log and `coppice status` say about a relayed link.
+std::string relay_problem(const std::string& node, const std::string& peer,
+                          const std::string& relay);
 
 /// What rides in gossip frames. Fields may be appended.
 struct gossip {
@@ -86,6 +92,8 @@ struct gossip {
   std::optional<detail::clock_question> clock_question{};
   std::optional<detail::clock_answer> clock_answer{};
   std::optional<detail::crash_gossip> crashes{};
+  std::optional<detail::relay_request> relay_request{};
+  std::optional<detail::relay_offer> relay_offer{};
 };
 
 class cluster_shell final : public wire::link_events, public wire::time_planner {
@@ -135,6 +143,8 @@ class cluster_shell final : public wire::link_events, public wire::time_planner 
   void on_writable(wire::link& to) override;
   void on_closed(wire::link& closed, bool refused, std::string_view why) override;
   void on_dial_failed(std::string_view peer, bool refused, std::string_view why) override;
+  void on_relayed_dial_failed(std::string_view peer, std::string_view why) override;
+  std::optional<wire::relay_target> on_ticket(const wire::relay_ticket& ticket) override;
   void on_time() override;
   void on_refused(std::string_view address, std::string_view why) override;
   void on_report(std::string_view what) override;
@@ -166,6 +176,13 @@ class cluster_shell final : public wire::link_events, public wire::time_planner 
   void open_crash_registry();
   void share_crashes(peer& p);
   void on_crash_gossip(peer& p, detail::crash_gossip news);
+  detail::relay_rules::peer_state relay_state(peer& p) const;
+  void ask_for_relays(time_point at);
+  void on_relay_gossip(peer& from, const gossip& g);
+  /// This node's dial through a relay has succeeded.
+  void on_relayed_link(peer& p, connection& c, time_point at);
+  /// Publishes the relay of the link that has been attached; empty: the link is direct.
+  void set_relay(peer& p, const std::string& relay);
   void on_other_protocol(peer& p);
   void publish_protocols(peer& p);
   std::string conflict_with(const peer& p) const;
@@ -208,6 +225,7 @@ class cluster_shell final : public wire::link_events, public wire::time_planner 
   std::optional<detail::liveness> liveness_;
   std::optional<detail::optional_peers> optional_peers_;  ///< if the cluster has optional nodes
   detail::protocol_conflicts protocols_;
+  detail::relay_rules relays_{options_.liveness, options_.limits, options_.nodes.size()};
   bool has_cut_links_ = false;
   time_point actors_time_{};
   bool parting_ = false;

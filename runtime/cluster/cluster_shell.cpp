@@ -241,6 +241,7 @@ void cluster_shell::on_time() {
       p->seen.phi = liveness_->view(p->index).phi;
     }
     if (optional_peers_) track_optional_peers(at);
+    ask_for_relays(at);
     if (has_cut_links_) close_links_of_ended_cuts(at);
     give_up_the_overrun(at);
     // Coming late, it was this node that did not listen.

@@ -42,7 +42,7 @@ struct liveness_options {
 
   /// How many others are asked at a time about a suspect: those that are up, in turn. Default 3;
   /// 0 (nobody is asked) to 16. With three, one that is behind the same broken cable and one that
-  /// has just died leave one to tell.
+  /// has just died leave one to tell. As many are asked to relay the connection to it.
   std::uint32_t indirect_probes = 3;
 
   /// How often they are asked again while the peer is suspect. Default 500 ms; from a heartbeat to

@@ -97,6 +97,7 @@ node::implementation::implementation(node_options given, children::builder to_bu
     part = cluster_part(*options.config, options.node);
     wire::socket_options sockets = socket_part(*options.config, options.node);
     sockets.actors = &*home;
+    sockets.accepts_tickets = true;
     auto links = std::make_unique<wire::socket_carrier>(std::move(sockets));
     store->watch = links->beside();
     store->objection = store_objection(*options.config);

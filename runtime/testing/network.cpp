@@ -113,15 +113,15 @@ void network::closed(std::size_t node, wire::link_events& events) {
       }
       mine.over = true;
       const auto keep = mine.link;
-      if (mine.told) events.on_closed(*keep, false, "this node stops");
+      if (mine.told && !mine.spliced) events.on_closed(*keep, false, "this node stops");
     }
     forget_if_over(id);
   }
-  std::vector<std::size_t> to;
+  std::vector<dialled> failed;
   for (const auto& [id, d] : dials_)
-    if (d.node == node) to.push_back(d.to);
+    if (d.node == node) failed.push_back(d);
   std::erase_if(dials_, [&](const auto& d) { return d.second.node == node; });
-  for (const std::size_t peer : to) events.on_dial_failed(names_[peer], false, "this node stops");
+  for (const dialled& d : failed) tell_failed(d, false, "this node stops", events);
 }
 
 bool network::busy(std::size_t node) const {
@@ -146,12 +146,28 @@ std::size_t network::links(std::size_t a, std::size_t b) const {
 // ---- dials ------------------------------------------------------------------------------------
 
 void network::dial(std::size_t node, std::uint64_t life, const std::string& peer) {
-  const auto to =
-      static_cast<std::size_t>(std::find(names_.begin(), names_.end(), peer) - names_.begin());
+  dial({.node = node, .life = life}, peer);
+}
+
+void network::dial_through(std::size_t node, std::uint64_t life, wire::relayed_dial request) {
+  const std::string relay = request.relay;
+  dial({.node = node, .life = life, .relayed = std::move(request)}, relay);
+}
+
+void network::dial(dialled d, const std::string& peer) {
+  d.to = static_cast<std::size_t>(std::ranges::find(names_, peer) - names_.begin());
+  d.deadline = time_.now() + connect_deadline_;
+  uses_.tell(d.node, "dials " + peer + (d.relayed ? " to reach " + d.relayed->peer : ""));
   const std::uint64_t id = ++last_;
-  dials_.emplace(id, dialled{node, life, to, time_.now() + connect_deadline_});
-  uses_.tell(node, "dials " + peer);
+  dials_.emplace(id, std::move(d));
   time_.after(latency(), [this, id] { attempt(id); });
+}
+
+void network::tell_failed(const dialled& d, bool refused, const std::string& why,
+                          wire::link_events& events) {
+  if (d.spliced) close(*d.spliced, 1, why);
+  else if (d.relayed) events.on_relayed_dial_failed(d.relayed->peer, why);
+  else events.on_dial_failed(names_[d.to], refused, why);
 }
 
 void network::attempt(std::uint64_t id) {
@@ -179,7 +195,7 @@ void network::dial_ends(std::uint64_t id, bool refused, const std::string& why) 
     uses_.run(d.node, d.life, [=, this](wire::link_events& events) {
       if (dials_.erase(id) == 0) return;
       uses_.tell(d.node, "cannot dial " + names_[d.to] + ": " + why);
-      events.on_dial_failed(names_[d.to], refused, why);
+      tell_failed(d, refused, why, events);
     });
   });
 }
@@ -196,9 +212,12 @@ void network::connect(std::uint64_t id) {
     wire::link_info info;
     info.address = names_[nodes[1 - side]] + ":7000";
     info.outgoing = side == 0;
-    if (side == 0) info.dialled = names_[d.to];
+    if (side == 0) info.dialled = d.relayed ? d.relayed->peer : names_[d.to];
+    if (side == 0 && d.relayed) info.relay = d.relayed->relay;
     e.link = std::make_shared<simulated_link>(*this, link, side, std::move(info));
   }
+  if (d.relayed) c.ticket = d.relayed->ticket;
+  c.ends[0].spliced = d.spliced;
   // The side that is dialled may be told later: its kernel has answered for it.
   time_.after(time_.any(how_.tardiness), [this, link, to = d.to, life = c.ends[1].life] {
     uses_.run(to, life, [this, link](wire::link_events& events) { opened(link, 1, events); });
@@ -208,7 +227,7 @@ void network::connect(std::uint64_t id) {
       if (dials_.erase(id) == 0) return;
       const connection* now = find(link);
       if (now && now->ends[0].open) return opened(link, 0, events);
-      events.on_dial_failed(names_[d.to], false, "the connection was reset by the peer");
+      tell_failed(d, false, "the connection was reset by the peer", events);
     });
   });
 }
@@ -217,12 +236,40 @@ void network::opened(std::uint64_t link, int side, wire::link_events& events) {
   connection* c = find(link);
   if (!c || !c->ends[side].open) return;
   end& mine = c->ends[side];
+  if (side == 1 && c->ticket) return pass_on(link, events);
+  if (mine.spliced) return splice(*mine.spliced, link);
   mine.told = true;
   const auto opened = mine.link;
   uses_.tell(mine.node, "link " + std::to_string(link) + (side == 0 ? " to " : " from ") +
                             names_[c->ends[1 - side].node]);
   events.on_open(opened);
   if (c = find(link); c) schedule(link, 1 - side);
+}
+
+// ---- relays -----------------------------------------------------------------------------------
+
+void network::pass_on(std::uint64_t link, wire::link_events& events) {
+  connection& c = *find(link);
+  end& mine = c.ends[1];
+  mine.spliced = 0;
+  if (const auto target = events.on_ticket(*c.ticket))
+    dial({.node = mine.node, .life = mine.life, .spliced = link}, target->peer);
+  else close(link, 1, "the ticket is not valid");
+}
+
+void network::splice(std::uint64_t accepted, std::uint64_t onward) {
+  connection* const first = find(accepted);
+  if (!first || !first->ends[1].open) return close(onward, 0, "the relayed connection has ended");
+  first->ends[1].spliced = onward;
+  first->ends[1].told = find(onward)->ends[0].told = true;
+  schedule(accepted, 0);
+  schedule(onward, 1);
+}
+
+void network::tell_closed(const end& closed, int side, bool refused, const std::string& why,
+                          wire::link_events& events) {
+  if (closed.spliced) close(*closed.spliced, 1 - side, "the relayed connection has ended");
+  else events.on_closed(*closed.link, refused, why);
 }
 
 // ---- bytes ------------------------------------------------------------------------------------
@@ -289,9 +336,9 @@ void network::close(std::uint64_t link, int side, const std::string& why) {
       connection* now = find(link);
       if (!now || now->ends[side].over) return;
       now->ends[side].over = true;
-      const auto keep = now->ends[side].link;
+      const end closed = now->ends[side];
       forget_if_over(link);
-      events.on_closed(*keep, false, why);
+      tell_closed(closed, side, false, why, events);
     });
   });
 }
@@ -348,7 +395,13 @@ void network::deliver(std::uint64_t link, int from, wire::link_events& events) {
   d.bytes -= bytes.size();
   if (d.blocked && d.bytes <= how_.room / 2) writable_soon(link, from, latency());
   const end& to = c->ends[1 - from];
-  if (to.open) {
+  if (to.open && to.spliced) {
+    // A relay's ends are on opposite sides of their links. Its buffer has no limit here.
+    if (connection* next = find(*to.spliced); next && next->ends[from].open && !next->broken) {
+      append(*next, from, {{}, std::move(bytes), false});
+      schedule(*to.spliced, from);
+    }
+  } else if (to.open) {
     time_.happened(bytes.size());
     for (const std::byte b : bytes) time_.happened(std::to_integer<std::uint64_t>(b));
     const auto keep = to.link;
@@ -380,12 +433,11 @@ void network::end_link(std::uint64_t link, int side, bool refused, const std::st
   end& mine = c->ends[side];
   mine.open = false;
   mine.over = true;
-  const auto keep = mine.link;
-  const bool told = mine.told;
+  const end closed = mine;
   uses_.tell(mine.node, "link " + std::to_string(link) + " is closed: " + why);
   schedule(link, 1 - side);  // what still comes is thrown away
   forget_if_over(link);
-  if (told) events.on_closed(*keep, refused, why);
+  if (closed.told) tell_closed(closed, side, refused, why, events);
 }
 
 void network::reset(std::uint64_t link, const std::string& why) {

@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -44,6 +45,7 @@ class network {
   bool busy(std::size_t node) const;
 
   void dial(std::size_t node, std::uint64_t life, const std::string& peer);
+  void dial_through(std::size_t node, std::uint64_t life, wire::relayed_dial request);
   std::size_t write(std::uint64_t link, int side,
                     std::span<const std::span<const std::byte>> pieces);
   void close(std::uint64_t link, int side, const std::string& why);
@@ -89,17 +91,22 @@ class network {
     bool open = true;  ///< its owner uses it
     bool over = false;  ///< and is told that it is closed, or is gone
     std::string reset;  ///< it shall be told so, once the path is open
+    /// On a relay: the other link of the relayed connection, or 0 while that is being dialled.
+    std::optional<std::uint64_t> spliced;
   };
   struct connection {
     end ends[2];  ///< the first one has dialled
     direction ways[2];  ///< from that end
     bool broken = false;  ///< nothing arrives any more
+    std::optional<wire::relay_ticket> ticket;  ///< for the end that was dialled
   };
   struct dialled {
-    std::size_t node;
-    std::uint64_t life;
-    std::size_t to;
-    time_point deadline;
+    std::size_t node = 0;
+    std::uint64_t life = 0;
+    std::size_t to = 0;
+    time_point deadline{};
+    std::optional<wire::relayed_dial> relayed{};
+    std::optional<std::uint64_t> spliced{};  ///< a relay dials for this incoming link
   };
 
   path& way(std::size_t from, std::size_t to) { return paths_[from * names_.size() + to]; }
@@ -110,7 +117,14 @@ class network {
   connection* find(std::uint64_t link);
   void forget_if_over(std::uint64_t link);
 
+  void dial(dialled d, const std::string& peer);
   void attempt(std::uint64_t dial);
+  void tell_failed(const dialled& d, bool refused, const std::string& why,
+                   wire::link_events& events);
+  void tell_closed(const end& closed, int side, bool refused, const std::string& why,
+                   wire::link_events& events);
+  void pass_on(std::uint64_t link, wire::link_events& events);
+  void splice(std::uint64_t accepted, std::uint64_t onward);
   void dial_ends(std::uint64_t dial, bool refused, const std::string& why);
   void connect(std::uint64_t dial);
   void opened(std::uint64_t link, int side, wire::link_events& events);

@@ -69,6 +69,9 @@ struct simulated_node::implementation {
     void dial(std::string peer, std::string) override {
       if (node_.events) net_.dial(node_.index, life_, peer);
     }
+    void dial_through(wire::relayed_dial request) override {
+      if (node_.events) net_.dial_through(node_.index, life_, std::move(request));
+    }
     void wake_at(time_point when) override {
       if (node_.events) node_.wake_at(when);
     }
@@ -334,6 +337,7 @@ struct simulation::implementation {
       return !at(i).handing_over && (!options.is_ready || options.is_ready(*nodes[i]));
     };
     o.liveness = options.liveness;
+    o.uses_relays = options.network.has_relays;
     o.now = [this] { return time.now(); };
     o.random = [this] { return time.draw(); };
     o.log = [this, i](cluster_options::weight, const std::string& line) { logged(i, line); };

@@ -50,19 +50,22 @@ struct simulated_network {
   std::uint32_t short_writes = 20;
   /// How late a process that runs gets to its timers and to what has arrived, at most.
   span tardiness{1'000};
+  /// Whether two nodes that cannot reach each other connect through a third. Without that, one cut
+  /// link makes the nodes disagree about who is reachable.
+  bool has_relays = true;
 };
 
 /// What becomes of the connections that a node tries to make to another.
 enum class dial_fate : std::uint8_t {
-  works,    ///< it depends: on whether the other is there, and hears
+  works,  ///< it depends: on whether the other is there, and hears
   refused,  ///< as if nobody listened
-  hangs,    ///< until the deadline
-  fails,    ///< at once, for a reason that says nothing about the other node
+  hangs,  ///< until the deadline
+  fails,  ///< at once, for a reason that says nothing about the other node
 };
 
 /// How a process ends that does not stop of itself.
 enum class crash : std::uint8_t {
-  killed,      ///< its machine goes on, closes its connections and refuses new ones
+  killed,  ///< its machine goes on, closes its connections and refuses new ones
   powered_off  ///< its machine is gone with it: nobody is told anything
 };
 

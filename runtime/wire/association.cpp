@@ -35,7 +35,13 @@ bool association::welcoming() const noexcept {
 /// Whether a dial is called for. Not while another one has got further, from either side: two
 /// links that become ready at the same time cost one of them.
 bool association::wants_link() const noexcept {
-  return phase_ == phase::running && link_ == no_link && dialled_.link == no_link && !welcoming();
+  return phase_ == phase::running && (link_ == no_link || is_relayed_) &&
+         dialled_.link == no_link && !welcoming();
+}
+
+bool association::is_in_relayed_handshake() const noexcept {
+  return !dialled_.relay.empty() ||
+         std::ranges::any_of(accepted_, [](const accepted& a) { return !a.peer.relay.empty(); });
 }
 
 association_action& association::add_action(kind what) {
@@ -161,14 +167,30 @@ void association::link_opened(link_id link, bool outgoing, std::string_view cert
     note("node " + me_.node + " has dialled node " + peer_ + ", but the peer presents the " +
          "certificate of \"" + printable(certificate_name) + '"');
     close(link, "the certificate is another node's");
-    attempts_ = std::max(attempts_, 8u);
+    attempts_ = std::max(attempts_, many_attempts);
     again(now);
   } else {
-    say_hello(link, certificate_name, now);
+    say_hello(link, certificate_name, {}, now);
   }
 }
 
-void association::say_hello(link_id link, std::string_view certificate_name, time_point now) {
+void association::relayed_link_opened(link_id link, std::string relay,
+                                      std::string_view certificate_name, time_point now) {
+  if (phase_ != phase::running) return close(link, "this node is stopping");
+  if (link_ != no_link) drop_link("a relayed link replaces it", now);
+  close_others(no_link, "a relayed link replaces it");
+  say_hello(link, certificate_name, std::move(relay), now);
+}
+
+void association::drop_link(const char* why, time_point now) {
+  const link_id link = link_;
+  detach();
+  close(link, why);
+  session_deadline_ = now + detail::bounded_wait(limits_.session_limit);
+}
+
+void association::say_hello(link_id link, std::string_view certificate_name, std::string relay,
+                            time_point now) {
   hello h;
   h.newest = h.oldest = me_.protocol;
   h.cluster = me_.cluster;
@@ -180,12 +202,15 @@ void association::say_hello(link_id link, std::string_view certificate_name, tim
   h.session = number_;
   if (in_session_) h.has = uses_.arrived();
   h.message_bytes = limits_.message_bytes;
+  if (!relay.empty()) h.relays = {relay};
   dialled_ = {.link = link,
               .deadline = now + detail::bounded_wait(limits_.handshake_deadline),
               .certificate_name = std::string{certificate_name},
               .to = h.to_incarnation,
               .session = h.session,
-              .told = h.has};
+              .told = h.has,
+              .relay = std::move(relay),
+              .is_probe = link_ != no_link};
   dial_at_.reset();
   say(link, write(h));
 }
@@ -234,7 +259,10 @@ std::optional<refuse> association::refusal_of(const hello& said,
     return refuse{refusal::unknown_node, "this link was taken for node " + peer_ + "'s"};
   if (phase_ != phase::running)
     return refuse{refusal::stopping, "node " + me_.node + " is stopping"};
-  if (dialled_.link != no_link && me_.node < peer_)
+  // A direct hello may never be answered, so it does not keep a relayed link out.
+  const bool has_rival = dialled_.link != no_link && !dialled_.is_probe &&
+                         (said.relays.empty() || !dialled_.relay.empty());
+  if (has_rival && me_.node < peer_)
     return refuse{refusal::busy, "node " + me_.node + " has dialled itself"};
   if (link_ != no_link &&
       std::find(replaced_.begin(), replaced_.end(), said.incarnation) != replaced_.end())
@@ -307,15 +335,22 @@ void association::on_welcome(std::span<const std::byte> payload, time_point now)
   if (found) {
     note("node " + me_.node + " does not accept the welcome of node " + peer_ + " (" +
          std::string{name(found->code)} + "): " + found->text);
-    attempts_ = std::max(attempts_, 8u);
+    attempts_ = std::max(attempts_, many_attempts);
     return give_up_dial("its welcome was not accepted: " + found->text, now);
+  }
+  if (dialled_.is_probe) {
+    if (link_ != no_link) drop_link("the direct connection works again", now);
+    attempts_ = 0;
+    return give_up_dial("the direct connection works again", now);
   }
   const bool known = knows(said->incarnation);
   if (known && number_ > said->session)
     return give_up_dial("its session ended during the handshake", now);
   const dialled from = std::exchange(dialled_, {});
   const bool told = from.to == said->incarnation && from.session == said->session;
-  if (attach(from.link, facts(*said), said->session, said->has, told ? from.told : received{}, now))
+  peer_facts peer = facts(*said);
+  peer.relay = from.relay;
+  if (attach(from.link, peer, said->session, said->has, told ? from.told : received{}, now))
     say(from.link, write(ready{said->session, uses_.is_established()}), true);
 }
 
@@ -323,12 +358,12 @@ void association::on_refuse(std::span<const std::byte> payload, time_point now) 
   const auto said = read_refuse(payload);
   const std::string code{said ? name(said->code) : "malformed"};
   const std::string text = said ? printable(said->text, 300) : said.error().why()->what;
-  if (said && said->code == refusal::stopping)
+  if (said && said->code == refusal::stopping && link_ == no_link)
     end_session(session_end::peer_stopped, "node " + peer_ + " is stopping");
   if (said && said->code == refusal::protocol) add_action(kind::other_protocol);
   if (!said || (said->code != refusal::busy && said->code != refusal::stopping)) {
     // Nothing of that passes soon, and each dial is a line in the peer's log.
-    attempts_ = std::max(attempts_, 8u);
+    attempts_ = std::max(attempts_, many_attempts);
     if (std::string line = code + ": " + text; line != last_refusal_) {
       last_refusal_ = std::move(line);
       note("node " + peer_ + " refuses node " + me_.node + " (" + code + "): " + text);
@@ -386,6 +421,7 @@ bool association::attach(link_id link, const peer_facts& peer, std::uint64_t num
     if (peer.digest != me_.digest) add_action(kind::digest_differs).peer = peer;
   }
   link_ = link;
+  is_relayed_ = !peer.relay.empty();
   attached_at_ = now;
   session_deadline_.reset();
   dial_at_.reset();
@@ -398,6 +434,10 @@ bool association::attach(link_id link, const peer_facts& peer, std::uint64_t num
   a.by_peer = by_peer;
   a.told = told;
   a.peer = peer;
+  if (is_relayed_) {
+    attempts_ = many_attempts;
+    again(now);
+  }
   return true;
 }
 
@@ -516,7 +556,8 @@ peer_facts association::facts(const hello& said) const {
   return {.node = said.from,
           .incarnation = said.incarnation,
           .digest = said.digest,
-          .message_bytes = said.message_bytes};
+          .message_bytes = said.message_bytes,
+          .relay = printable(said.relay())};
 }
 
 peer_facts association::facts(const welcome& said) const {

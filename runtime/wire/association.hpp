@@ -37,6 +37,7 @@ struct peer_facts {
   std::uint64_t digest = 0;
   std::uint64_t message_bytes = 0;  ///< the longest message that it takes; 0: it does not say
   bool is_established = false;  ///< see `protocol_conflicts`
+  std::string relay{};  ///< the node that relays the link; empty: it is direct
 };
 
 /// One thing to do, at once and in the order given.
@@ -85,6 +86,11 @@ struct association_action {
 /// - If both have said hello to each other, that of the node whose name is less is answered, and
 ///   the other one is refused as `busy`.
 /// - A link that becomes ready replaces the one before it: its dialler has given that up.
+/// - A relayed link replaces the link and the direct handshake that its dialler has. While it
+/// carries
+///   the session, the node keeps dialling the peer. Such a *probe* is never attached, because the
+///   counts in its hello are outdated. Once a probe is welcomed, the node closes both links and
+///   dials again.
 /// - The session goes on if both incarnations and its number are the same; else it ends and the
 ///   next one begins.
 /// - A dial that the operating system refuses ends the session, and so does a time without link.
@@ -121,6 +127,9 @@ class association {
   /// A dial has led to a link, or a link has come in that is this peer's, see `reception`.
   /// `certificate_name` is empty without TLS.
   void link_opened(link_id link, bool outgoing, std::string_view certificate_name, time_point now);
+  /// A dial through the node `relay` has led to a link.
+  void relayed_link_opened(link_id link, std::string relay, std::string_view certificate_name,
+                           time_point now);
   /// A dial has led nowhere. `refused`: nobody listens there.
   void dial_failed(bool refused, std::string_view why, time_point now);
   /// What `frame_reader` hands over of the handshake, and a goodbye. Anything else is none of the
@@ -155,6 +164,7 @@ class association {
   bool is_connecting() const noexcept {
     return dialling_ || dialled_.link != no_link || welcoming();
   }
+  bool is_in_relayed_handshake() const noexcept;
   /// The present session's number, or that of the next.
   std::uint64_t session() const noexcept { return number_; }
   /// It has stopped: it has no link, and will have none.
@@ -172,6 +182,8 @@ class association {
     incarnation_id to{};
     std::uint64_t session = 0;
     received told{};
+    std::string relay{};
+    bool is_probe = false;
   };
   /// A link that came in. `welcomed`: its hello was answered, and `ready` is waited for.
   struct accepted {
@@ -187,6 +199,8 @@ class association {
   static constexpr std::size_t most_accepted = 4;
   static constexpr std::size_t most_replaced = 8;
   static constexpr std::uint32_t most_cut_off = 3;
+  /// After so many dials, the pause is at its maximum.
+  static constexpr std::uint32_t many_attempts = 8;
 
   bool knows(const incarnation_id& id) const noexcept { return known_ && *known_ == id; }
   /// A link that came in was answered, and may become the session's.
@@ -208,7 +222,10 @@ class association {
   void dial_if_due(time_point now);
   void look_for_link(time_point now);
   /// What this node knows of the session goes with it: the peer decides whether it goes on.
-  void say_hello(link_id link, std::string_view certificate_name, time_point now);
+  void say_hello(link_id link, std::string_view certificate_name, std::string relay,
+                 time_point now);
+  /// Closes the link that carries the session, which then waits for another.
+  void drop_link(const char* why, time_point now);
   /// Closes the link that was dialled, and dials again.
   void give_up_dial(std::string why, time_point now);
 
@@ -255,6 +272,7 @@ class association {
 
   // The link that carries it.
   link_id link_ = no_link;
+  bool is_relayed_ = false;
   time_point attached_at_{};
   std::optional<time_point> farewell_{};  ///< by then the peer has closed it
 

@@ -15,6 +15,7 @@ std::string_view name(frame_kind kind) noexcept {
     case frame_kind::goodbye: return "goodbye";
     case frame_kind::gossip: return "gossip";
     case frame_kind::ready: return "ready";
+    case frame_kind::ticket: return "ticket";
     case frame_kind::user: return "user";
     case frame_kind::user_more: return "user_more";
     case frame_kind::bulk: return "bulk";

@@ -31,6 +31,7 @@ enum class frame_kind : std::uint8_t {
   goodbye = 6,  ///< the sender stops in an orderly way; nothing follows
   gossip = 7,   ///< among nodes: opinions
   ready = 8,    ///< handshake: the dialler has the welcome; its frames follow
+  ticket = 9,   ///< precedes all else on a connection to a relay, whose carrier removes it
   user = 0x10,  ///< a message, or the last piece of one
   user_more = 0x11,
   bulk = 0x12,

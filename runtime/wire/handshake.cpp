@@ -225,6 +225,7 @@ reception::verdict reception::said_hello(link_id link, std::span<const std::byte
   }
   if (!found) {
     v.peer = said->from;
+    v.relay = said->relay();
     return v;
   }
   if (found->code == refusal::protocol) v.has_other_protocol = said->from;

@@ -71,6 +71,10 @@ struct hello {
   std::uint64_t session = 0;  ///< the present one's number, or that of the next
   received has{};  ///< of the present one
   std::uint64_t message_bytes = 0;  ///< the longest message that it takes
+  /// The node that relays this link, unless it is direct. Every protocol reads a list here.
+  std::vector<std::string> relays{};
+
+  std::string relay() const { return relays.empty() ? std::string{} : relays.front(); }
 };
 
 struct welcome {
@@ -190,6 +194,7 @@ class reception {
     std::vector<std::byte> answer{};  ///< write this, then close the link
     std::string why{};  ///< for the log, with both names
     std::string certificate_name{};  ///< for the peer's association
+    std::string relay{};  ///< see `hello`
     std::string has_other_protocol{};  ///< the peer, if that is the only reason for the refusal
   };
   /// The link's hello has come. The link is none of the reception's any more; if it is someone's,

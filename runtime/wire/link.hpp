@@ -3,9 +3,11 @@
 
 #include <coppice/actors/result.hpp>
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -22,6 +24,25 @@ struct link_info {
   std::string certificate_roles;  ///< empty: roles are the config's affair
   bool outgoing = false;  ///< this side dialled
   std::string dialled;  ///< the peer named to `carrier::dial`; empty if the peer dialled
+  std::string relay;  ///< the node that `carrier::dial_through` has used, or empty
+};
+
+/// A random number that entitles one connection to be relayed.
+using relay_ticket = std::array<std::byte, 16>;
+
+/// A dial to `peer` through the node `relay`, which listens at `address`.
+struct relayed_dial {
+  std::string peer;
+  std::string relay;
+  std::string address;
+  relay_ticket ticket{};
+};
+
+/// Where a relay passes a connection's bytes.
+struct relay_target {
+  std::string peer;
+  std::string address;
+  std::chrono::milliseconds idle_limit{0};  ///< the connection is closed after this silence
 };
 
 /// A stream of bytes to a peer. All functions may be called by any thread, also after the link has
@@ -77,6 +98,13 @@ class link_events {
     static_cast<void>(address);
     static_cast<void>(why);
   }
+  /// Instead of `on_open` for a `dial_through`.
+  virtual void on_relayed_dial_failed(std::string_view /*peer*/, std::string_view /*why*/) {}
+  /// An incoming connection has shown a ticket. It is relayed to the result, without further
+  /// events, or else refused.
+  virtual std::optional<relay_target> on_ticket(const relay_ticket& /*ticket*/) {
+    return std::nullopt;
+  }
   /// Something that an operator should know about the carrier itself: a certificate file that
   /// cannot be used, no more file descriptors. Once for each change, not for each connection.
   virtual void on_report(std::string_view what) { static_cast<void>(what); }
@@ -102,6 +130,9 @@ class carrier {
   /// given back as `info().dialled`, is the node that has to be there: TLS proves it, without TLS
   /// nothing does.
   virtual void dial(std::string peer, std::string address) = 0;
+  /// Like `dial`, but through another node, which cannot read or change what TLS protects. Ends in
+  /// `on_open` or `on_relayed_dial_failed`.
+  virtual void dial_through(relayed_dial request) = 0;
 
   /// Any thread, after `start`: `on_time` is called at this time at the latest, or soon after; of
   /// several requests the earliest counts, and it is used up by the call.

@@ -6,6 +6,7 @@
 #include <coppice/runtime/wire/listener_private.hpp>
 #include <coppice/runtime/wire/poller_private.hpp>
 #include <coppice/runtime/wire/socket_link_private.hpp>
+#include <coppice/runtime/wire/socket_relay_private.hpp>
 #include <coppice/runtime/wire/sockets.hpp>
 #include <coppice/runtime/wire/time_planner_private.hpp>
 
@@ -36,6 +37,7 @@ class socket_core {
   result<void> start(const std::string& listen, link_events& events);
   std::string listens_at() const { return listener_.address(); }
   void dial(std::string peer, std::string address);
+  void dial_through(relayed_dial request);
   void wake_at(clock::time_point when);
   void stop() noexcept;
 
@@ -45,6 +47,10 @@ class socket_core {
   std::span<std::byte> unsealed_bytes() noexcept { return unsealed_; }
   void opened(const link& one);
   void deliver(socket_link& from, std::span<const std::byte> bytes);
+  bool accepts_tickets() const noexcept { return options_.accepts_tickets; }
+  /// Empty if the ticket is not valid, or too many connections are relayed.
+  std::optional<relay_target> target_of(const relay_ticket& ticket);
+  socket_relay& relay() noexcept { return relay_; }
   /// It has ended and stays until the peer has ended it too, for a while.
   void linger(const link& one);
   void gone(const link& one);
@@ -82,6 +88,7 @@ class socket_core {
   tls_files files_;
   listener listener_;
   dialler dialler_;
+  socket_relay relay_;
   std::vector<std::byte> received_, unsealed_;
 
   std::list<link> handshaking_, open_, lingering_;  // oldest first

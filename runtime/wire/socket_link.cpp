@@ -79,7 +79,8 @@ socket_link::socket_link(socket_core& core, int socket, link_info info,
       descriptor_(std::in_place, core.io(), socket),
       socket_(socket),
       tls_(std::move(tls)),
-      info_(std::move(info)) {}
+      info_(std::move(info)),
+      may_show_ticket_(core.accepts_tickets() && !info_.outgoing) {}
 
 // ---- any thread -------------------------------------------------------------------------------
 
@@ -259,7 +260,21 @@ void socket_link::readable() {
 }
 
 bool socket_link::received(std::span<const std::byte> bytes) {
-  return tls_ ? received_sealed(bytes) : received_plain(bytes);
+  const auto ticket = std::exchange(may_show_ticket_, false) ? read_ticket(bytes) : std::nullopt;
+  if (!ticket) return tls_ ? received_sealed(bytes) : received_plain(bytes);
+  pass_on(*ticket, bytes.subspan(ticket_frame_bytes));
+  return false;
+}
+
+/// Ends the link, whose socket goes to the relay if the ticket is valid.
+void socket_link::pass_on(const relay_ticket& ticket, std::span<const std::byte> unsent) {
+  const auto target = core_->target_of(ticket);
+  {
+    const std::lock_guard lock{guard_};
+    is_passed_on_ = target && phase_ != phase::closed;
+    end("it asks to be relayed without a valid ticket", false);
+  }
+  if (is_passed_on_) core_->relay().pass_on(descriptor_->release(), unsent, *target);
 }
 
 bool socket_link::received_plain(std::span<const std::byte> bytes) {
@@ -373,8 +388,9 @@ void socket_link::finish() {
     orderly = orderly_;
   }
   if (was_open_) core_->events().on_closed(*this, false, why);
+  else if (!info_.relay.empty()) core_->events().on_relayed_dial_failed(info_.dialled, why);
   else if (info_.outgoing) core_->events().on_dial_failed(info_.dialled, false, why);
-  else core_->events().on_refused(info_.address, why);
+  else if (!is_passed_on_) core_->events().on_refused(info_.address, why);
   if (!orderly) return core_->gone(self);
   core_->linger(self);
   if (!reading_ && descriptor_) wait_readable();

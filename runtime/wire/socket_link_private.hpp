@@ -79,6 +79,7 @@ class socket_link final : public link, public std::enable_shared_from_this<socke
   void readable();
   void writable();
   bool received(std::span<const std::byte> bytes);
+  void pass_on(const relay_ticket& ticket, std::span<const std::byte> unsent);
   bool received_plain(std::span<const std::byte> bytes);
   bool received_sealed(std::span<const std::byte> bytes);
   enum class step : std::uint8_t { more, open, just_opened, over };
@@ -103,6 +104,7 @@ class socket_link final : public link, public std::enable_shared_from_this<socke
   // I/O thread only.
   link_info info_;  // constant once it is open
   bool was_open_ = false, finished_ = false, reading_ = false, heard_ = false;
+  bool may_show_ticket_, is_passed_on_ = false;
 };
 
 }  // namespace coppice::wire

@@ -49,6 +49,11 @@ socket_core::socket_core(socket_options options)
                      [this](const std::string& peer, bool refused, const std::string& why) {
                        events_->on_dial_failed(peer, refused, why);
                      }}),
+      relay_(io_, options_.connect_deadline,
+             {[this](int socket, link_info info) { begin(socket, std::move(info)); },
+              [this](const std::string& peer, const std::string& why) {
+                events_->on_relayed_dial_failed(peer, why);
+              }}),
       received_(read_bytes),
       unsealed_(options_.tls.insecure ? 0 : read_bytes) {}
 
@@ -89,6 +94,14 @@ void socket_core::dial(std::string peer, std::string address) {
   boost::asio::post(io_, [this, peer = std::move(peer), address = std::move(address)]() mutable {
     if (stopping_) return;
     dialler_.dial(std::move(peer), std::move(address), options_.connect_deadline);
+    schedule();
+  });
+}
+
+void socket_core::dial_through(relayed_dial request) {
+  boost::asio::post(io_, [this, request = std::move(request)]() mutable {
+    if (stopping_) return;
+    relay_.dial(std::move(request));
     schedule();
   });
 }
@@ -193,6 +206,11 @@ void socket_core::deliver(socket_link& from, std::span<const std::byte> bytes) {
   schedule();
 }
 
+std::optional<relay_target> socket_core::target_of(const relay_ticket& ticket) {
+  if (relay_.connections() >= options_.accepted_links) return std::nullopt;
+  return events_->on_ticket(ticket);
+}
+
 void socket_core::linger(const link& one) {
   put(one, socket_link::stage::lingering);
   one->kept.until = clock::now() + linger_time;
@@ -210,12 +228,14 @@ void socket_core::gone(const link& one) {
 // ---- time and the end -------------------------------------------------------------------------
 
 bool socket_core::busy() const noexcept {
-  return !dialler_.idle() || !handshaking_.empty() || !open_.empty() || !lingering_.empty();
+  return !dialler_.idle() || !relay_.idle() || !handshaking_.empty() || !open_.empty() ||
+         !lingering_.empty();
 }
 
 socket_core::clock::time_point socket_core::next_regular_tick() const noexcept {
   if (!busy()) return never;
-  const bool is_settled = dialler_.idle() && handshaking_.empty() && lingering_.empty();
+  const bool is_settled =
+      dialler_.idle() && !relay_.is_dialling() && handshaking_.empty() && lingering_.empty();
   return is_settled ? std::max(next_tick_, sleeps_until_) : next_tick_;
 }
 
@@ -263,6 +283,7 @@ void socket_core::tick() {
 
 void socket_core::sweep(clock::time_point now) {
   dialler_.time(now);
+  relay_.time(now);
   if (!options_.tls.insecure && now >= next_credential_check_) {
     next_credential_check_ = now + credential_check_interval;
     check_credentials();
@@ -292,6 +313,7 @@ void socket_core::begin_stop() {
   stop_until_ = clock::now() + stop_time;
   listener_.close();
   dialler_.stop(why);
+  relay_.stop(why);
   for (auto* stage : {&handshaking_, &open_}) {
     const std::vector<link> present{stage->begin(), stage->end()};
     for (const link& one : present) one->shut(why, stage == &open_);
@@ -325,6 +347,7 @@ std::string socket_carrier::listens_at() const { return core_->listens_at(); }
 void socket_carrier::dial(std::string peer, std::string address) {
   core_->dial(std::move(peer), std::move(address));
 }
+void socket_carrier::dial_through(relayed_dial request) { core_->dial_through(std::move(request)); }
 void socket_carrier::wake_at(std::chrono::steady_clock::time_point when) { core_->wake_at(when); }
 void socket_carrier::stop() noexcept { core_->stop(); }
 std::shared_ptr<socket_watch> socket_carrier::beside() const { return core_->beside(); }

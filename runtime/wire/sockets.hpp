@@ -49,6 +49,8 @@ struct socket_options {
   /// Where to listen instead of the address that `start` is given, at which peers dial; empty:
   /// there. The two differ behind a NAT, a mapped port, or a name that leads to its own machine.
   std::string listen{};
+  /// Whether a connection that begins with a ticket is offered to `link_events::on_ticket`.
+  bool accepts_tickets = false;
 };
 
 /// Links over TCP and Unix sockets. One thread at a time accepts, connects, reads and calls the
@@ -77,6 +79,7 @@ class socket_carrier final : public carrier {
   result<void> start(const std::string& listen, link_events& events) override;
   std::string listens_at() const override;
   void dial(std::string peer, std::string address) override;
+  void dial_through(relayed_dial request) override;
   void wake_at(std::chrono::steady_clock::time_point when) override;
   void stop() noexcept override;
   /// For one socket more that its thread looks after.

@@ -152,5 +152,6 @@ TEST_CASE("clock gossip keeps its bytes") {
   using namespace std::string_literals;
   const coppice::gossip both{.clock_question = clock_question{1},
                              .clock_answer = clock_answer{2, 3, true}};
-  CHECK(coppice::detail::row_value(both) == "\x98\xc0\xc0\xa0\0\xc0\x91\x01\x93\x02\x03\xc3\xc0"s);
+  CHECK(coppice::detail::row_value(both) ==
+        "\x9a\xc0\xc0\xa0\0\xc0\x91\x01\x93\x02\x03\xc3\xc0\xc0\xc0"s);
 }

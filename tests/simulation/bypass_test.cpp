@@ -133,7 +133,7 @@ TEST_CASE("a node that keeps pausing stays bypassed, and gives up its own keys")
 
 TEST_CASE("both owners of a busy partition progress") {
   const auto longest_wait = [](bool yields, std::uint64_t seed) {
-    busy_cluster c{{.seed = seed, .targets = {to_queue}, .keys = 1}};
+    busy_cluster c{{.seed = seed, .targets = {to_queue}, .keys = 1, .adjust = without_relays}};
     for (std::size_t node = 0; node < c.run.size(); ++node)
       detail::context_of(detail::core_of(c.run[node].system())).rules.yield_to_other_owner = yields;
     for (std::size_t owner = 1; owner < c.run.size(); ++owner) {
@@ -149,7 +149,8 @@ TEST_CASE("both owners of a busy partition progress") {
 }
 
 TEST_CASE("a broken link stalls no queue, also on five hosts and with a slower store") {
-  for (const auto& [hosts, latency] : {std::pair{3u, 2ms}, {5u, 2ms}, {3u, 10ms}, {5u, 10ms}}) {
+  for (const auto& [hosts, latency] :
+       {std::pair{3u, 2ms}, {5u, 2ms}, {3u, 10ms}, {5u, 10ms}, {3u, 25ms}}) {
     INFO(hosts, " hosts, ", latency.count(), " ms");
     busy_cluster c{
         {.nodes = 1 + hosts, .targets = {to_queue}, .keys = 1'000, .store_latency = latency}};
@@ -171,7 +172,7 @@ TEST_CASE("a broken link stalls no queue, also on five hosts and with a slower s
 }
 
 TEST_CASE("a substitute partition stays while it is used, and leaves afterwards") {
-  busy_cluster c{{.targets = {to_queue}, .keys = 1}};
+  busy_cluster c{{.targets = {to_queue}, .keys = 1, .adjust = without_relays}};
   const auto running = [&c] {
     return partitions_on(c, 1) + partitions_on(c, 2) + partitions_on(c, 3);
   };
@@ -193,7 +194,7 @@ TEST_CASE("a substitute partition stays while it is used, and leaves afterwards"
 }
 
 TEST_CASE("an owner delivers what another node has enqueued in its partition") {
-  busy_cluster c{{.targets = {to_queue}}};
+  busy_cluster c{{.targets = {to_queue}, .adjust = without_relays}};
   c.groups.cut(0, 1);
   // Only the node that cannot reach the owner enqueues, so no commit of the owner conflicts.
   c.is_on = false;

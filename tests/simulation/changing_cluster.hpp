@@ -30,6 +30,7 @@ struct layout {
   std::size_t callers = 1, hosts = 2;
   millis store_latency{1};
   std::size_t bytes_per_ms = testing::simulated_network{}.bandwidth;
+  bool has_relays = true;
 };
 
 struct no_record {};
@@ -115,6 +116,7 @@ class cluster_with : public Record {
   }
   testing::simulation_options simulated() {
     testing::simulation_options all{.seed = layout_.seed, .nodes = {}};
+    all.network.has_relays = layout_.has_relays;
     for (std::size_t i = 0; i <= spare(); ++i) {
       const std::string& node = all.nodes.emplace_back("node-" + std::to_string(i));
       all.roles[node] = {i < layout_.callers ? "caller" : "host"};

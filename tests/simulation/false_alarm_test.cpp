@@ -87,7 +87,8 @@ TEST_CASE("no node is bypassed while the workers of all are busy") {
 }
 
 TEST_CASE("a bypass moves no plain key or singleton, and repeats no plain request") {
-  busy_cluster c{{.targets = {to_replicas, to_plain_keys, to_plain_singleton}}};
+  busy_cluster c{
+      {.targets = {to_replicas, to_plain_keys, to_plain_singleton}, .adjust = without_relays}};
   const std::size_t victim = c.groups.host_of(plain_singleton);
   SUBCASE("a pause") { c.run.stall(victim, 3s); }
   SUBCASE("a broken link") { c.groups.cut(0, victim); }

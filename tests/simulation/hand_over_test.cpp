@@ -352,7 +352,7 @@ TEST_CASE("no message is lost when a key's host and its sender stop while a thir
 }
 
 TEST_CASE("keys move while a caller that cannot reach one host keeps restarting") {
-  cluster_of_groups c{{}};
+  cluster_of_groups c{{.adjust = without_relays}};
   c.start();
   const std::string key = c.keys_on(2, plain_keys, 1)[0];
   c.cut(0, 1);

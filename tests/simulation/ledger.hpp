@@ -3,6 +3,7 @@
 
 #include "deletion_checker.hpp"
 #include "planted_fault.hpp"
+#include "seeds.hpp"
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
@@ -86,6 +87,7 @@ struct ledger {
         run{{.seed = seed,
              .nodes = std::move(nodes),
              .liveness = loopback_liveness,
+             .network = {.has_relays = seeds::has_relays(seed)},
              .on_start =
                  [this, besides = std::move(besides)](testing::simulated_node& n) {
                    world = &run;

@@ -170,6 +170,7 @@ class bank {
   }
   coppice::testing::simulation_options simulated(std::uint64_t seed) {
     coppice::testing::simulation_options all{.seed = seed, .nodes = {}};
+    all.network.has_relays = seeds::has_relays(seed);
     for (std::size_t i = 0; i < trees_.size(); ++i)
       all.nodes.push_back("node-" + std::to_string(i));
     all.network.short_writes = 0;  // a handshake treats one as a failed connection

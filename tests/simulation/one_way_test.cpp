@@ -127,7 +127,7 @@ TEST_CASE("a turn that runs again on another node does not repeat its request") 
 }
 
 TEST_CASE("a substitute that is busy with one node's sends delays no other node's requests") {
-  site s{{.callers = 0, .hosts = 3}};
+  site s{{.callers = 0, .hosts = 3, .has_relays = false}};
   REQUIRE(s.count_with(0, 12) == 12);
   s.run.cut(0, 1);
   s.run.cut(1, 0);
@@ -162,6 +162,7 @@ TEST_CASE("a burst of 500,000 sends arrives whole, and leaves room for requests"
   s.run.run_on(0, [&s](testing::simulated_node& n) {
     for (int i = 0; i < burst; ++i) n.run().send(s.groups[0], add{key_number(i % keys)});
   });
+  s.run.advance(1ms);  // for the group to empty its own mailbox
   CHECK(s.ask(0, add{"another"}));
   CHECK(s.count_with(burst / keys, keys) == keys);
   CHECK(s.dead_letters() == 0);
@@ -185,6 +186,37 @@ TEST_CASE("a backlog of sends follows its key after its sender has ended") {
   s.run.start(0);
   s.run.advance(5s);
   CHECK(s.count_with(100, 6) == 6);
+}
+
+TEST_CASE("a backlog whose sender has ended is counted if its next hand-over fails") {
+  site s;
+  for (int i = 0; i < 600; ++i) s.send(0, add{.id = key_number(i % 6), .takes_ms = 5'000});
+  s.stop(0);
+  s.stop(1);
+  s.stop(2);
+  s.join();
+  s.run.advance(200ms);
+  s.run.shut_down(3);
+  s.run.advance(100ms);
+  s.run.stall(4, 40s);
+  REQUIRE(s.run.advance_until([&s] { return !s.run[3].running(); }, 30s));
+  s.run.end(4, testing::crash::killed);
+  s.start();
+  std::uint64_t applied = 0;
+  for (int i = 0; i < 6; ++i) applied += s.ask(0, look{key_number(i)}).value().value;
+  CHECK(applied + s.dead_letters() >= 600);
+}
+
+TEST_CASE("a host that stops acknowledges the sends that it has got") {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    site s{{.seed = seed}};
+    s.repeat(1ms, [&s] { s.send(0, add{key_number(static_cast<int>(s.run.any(30)))}); });
+    s.run.advance(20ms);
+    s.stop(1);
+    s.end_load();
+    s.run.advance(1s);
+    CHECK(s.dead_letters() == 0);
+  }
 }
 
 TEST_CASE("a stop of the whole cluster keeps the sends that wait behind a window") {

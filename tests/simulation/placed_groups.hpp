@@ -2,6 +2,7 @@
 #pragma once
 
 #include "planted_fault.hpp"
+#include "seeds.hpp"
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/cluster/cluster_private.hpp>
@@ -112,6 +113,9 @@ struct options {
   std::function<ref<job>(children&, const group_options&, const place&)> add_plain_group{};
   std::map<std::size_t, std::uint32_t> ranks{};  ///< by node, for all groups but the replicas
 };
+
+/// For `options::adjust`.
+inline void without_relays(testing::simulation_options& all) { all.network.has_relays = false; }
 
 class cluster_of_groups {
  public:
@@ -355,6 +359,7 @@ inline cluster_of_groups::cluster_of_groups(options given)
 
 inline testing::simulation_options cluster_of_groups::simulated() {
   testing::simulation_options all{.seed = settings.seed, .nodes = {}};
+  all.network.has_relays = seeds::has_relays(settings.seed);
   for (std::size_t i = 0; i < settings.nodes; ++i) {
     const std::string& name = all.nodes.emplace_back("node-" + std::to_string(i));
     if (i > 0) all.roles[name] = {"host"};

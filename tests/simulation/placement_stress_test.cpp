@@ -53,11 +53,12 @@ struct busy_keys : cluster_with<ref<errand>, census> {
   static constexpr int count = 40;
 
   busy_keys(std::uint64_t seed, std::size_t bytes_per_ms)
-      : cluster_with({.seed = seed, .callers = 2, .bytes_per_ms = bytes_per_ms},
-                     [this](children& top, std::size_t) {
-                       census* const all = this;
-                       return top.keyed<counted_key>({.id = "keys", .role = "host"}, all);
-                     }) {
+      : cluster_with(
+            {.seed = seed, .callers = 2, .bytes_per_ms = bytes_per_ms, .has_relays = false},
+            [this](children& top, std::size_t) {
+              census* const all = this;
+              return top.keyed<counted_key>({.id = "keys", .role = "host"}, all);
+            }) {
     start();
   }
   /// Node 1 gives each key a job, and keeps sending to all keys while the cluster changes.

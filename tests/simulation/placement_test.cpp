@@ -108,7 +108,7 @@ TEST_CASE("a singleton stays if the side that has lost it is no larger") {
 TEST_CASE("with one broken link, a plain singleton moves to a node that all others reach") {
   for (const std::size_t step : {0U, 1U, 2U}) {
     CAPTURE(step);
-    cluster_of_groups c{{}};
+    cluster_of_groups c{{.adjust = without_relays}};
     c.start();
     const std::uint32_t holder = c.host_of(plain_singleton);
     c.cut(holder, step == 0 ? 0 : (holder + step - 1) % 3 + 1);
@@ -162,7 +162,7 @@ TEST_CASE("a plain key keeps its instance while its node is unready or paused, o
 TEST_CASE("second instances serve a node with a broken link, and end when it is repaired") {
   for (const kind of : {plain_keys, durable_keys}) {
     CAPTURE(of);
-    cluster_of_groups c{{}};
+    cluster_of_groups c{{.adjust = without_relays}};
     c.start();
     const auto keys = c.keys_on(1, of, 6);
     c.cut(0, 1);

@@ -287,7 +287,9 @@ TEST_CASE("a singleton stays away from a preferred node that keeps being cut off
 
 TEST_CASE(
     "a plain singleton moves to a worse rank while a caller cannot reach the preferred node") {
-  cluster_of_groups c{three_tiers()};
+  options settings = three_tiers();
+  settings.adjust = without_relays;
+  cluster_of_groups c{settings};
   c.start();
   c.cut(0, 1);
   c.run.advance(20s);

@@ -29,7 +29,9 @@ struct chaos_records {
 class registry_chaos : chaos_records {
  public:
   explicit registry_chaos(std::uint64_t seed)
-      : s_{{.seed = seed, .limits = {.message_bytes = seed % 2 ? 1'024U : 1U << 24}}} {
+      : s_{{.seed = seed,
+            .limits = {.message_bytes = seed % 2 ? 1'024U : 1U << 24},
+            .network = {.has_relays = seeds::has_relays(seed)}}} {
     s_.more = [this](children& top, site_refs&, std::size_t node) {
       for (std::size_t i = 0; i < agents_per_node; ++i)
         agents.at(node).at(i) =

@@ -69,6 +69,7 @@ struct elastic {
     o.tell = [this](const std::string& line) {
       dials += line.find(" dials ") != line.npos ? 1 : 0;
     };
+    o.network.has_relays = seeds::has_relays(o.seed);
     return o;
   }
 
@@ -172,7 +173,7 @@ TEST_CASE("a request to an absent node fails at once, wherever the only dial to 
 }
 
 TEST_CASE("optional nodes whose first dials have failed find each other through their peers") {
-  elastic e{1};
+  elastic e{3};  // without relays
   e.set_dials_between_optional_nodes(testing::dial_fate::fails);
   for (std::size_t n = required; n < range_size; ++n) e.run.start(n);
   e.run.advance(5s);

@@ -214,7 +214,7 @@ TEST_CASE("of two nodes the one that hears nothing gives the other one up, until
 }
 
 TEST_CASE("a peer that others hear is unreachable at the later limit, and for this node alone") {
-  stage s{{"alpha", "beta", "gamma"}};
+  stage s{{"alpha", "beta", "gamma"}, {.network = {.has_relays = false}}};
   s.meet();
   s.run.cut(1, 0);  // alpha does not hear beta
   const auto from = s.run.now();

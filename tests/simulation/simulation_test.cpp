@@ -67,6 +67,7 @@ class world {
     const auto any = [&](std::uint64_t below) { return chance() % below; };
     simulation_options o;
     o.seed = seed;
+    o.network.has_relays = seeds::has_relays(seed);
     const char* names[] = {"alpha", "beta", "gamma", "delta"};
     o.nodes.assign(names, names + 2 + any(3));
     o.limits.message_bytes = 512 * 1024;

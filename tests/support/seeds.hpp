@@ -36,6 +36,9 @@ struct seeds {
 
   std::uint64_t count() const { return end - first; }
 
+  /// A third of the runs have no relays, so that a broken link keeps the nodes' views apart.
+  static bool has_relays(std::uint64_t seed) { return seed % 3 != 0; }
+
   static bool replaying() { return variable("COPPICE_SEED").has_value(); }
 
  private:

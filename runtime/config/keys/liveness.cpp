@@ -44,8 +44,8 @@ constexpr key liveness_keys[] = {
      .agreed = true},
     {.name = "indirect_probes",
      .field = bind<&cluster_config::liveness, &liveness_config::indirect_probes>(),
-     .what = "The number of other nodes asked at a time whether they hear a suspect peer. 0 "
-             "disables indirect probes.",
+     .what = "The number of other nodes asked at a time whether they hear a suspect peer, and "
+             "can relay the connection to it. 0 disables indirect probes and relays.",
      .why = "With three, one can still reply if another shares the broken link and the third has "
             "just died.",
      .unit = "nodes",
@@ -54,8 +54,8 @@ constexpr key liveness_keys[] = {
      .field = bind<&cluster_config::liveness, &liveness_config::indirect_most>(),
      .what = "A peer that is silent for this long becomes unreachable even if other nodes hear "
              "it. Must be at least unreachable_after_ms.",
-     .why = "A peer is unusable without a direct connection. Three times unreachable_after_ms "
-            "gives the connection time to recover.",
+     .why = "A peer is unusable without a direct or relayed connection. Three times "
+            "unreachable_after_ms gives the connection time to recover.",
      .range = {50, day},
      .loopback = loopback_liveness.indirect_limit.count()},
     {.name = "bypass_after_ms",

@@ -86,6 +86,11 @@ void api_view::add_problems(http::node_status& to) const {
     to.warnings.push_back(text);
     to.problems.push_back({"protocol", peer, text});
   }
+  for (const member& peer : of_.nodes->members()) {
+    if (peer.relay.empty()) continue;
+    to.warnings.push_back(relay_problem(of_.options.node, peer.name, peer.relay));
+    to.problems.push_back({"relayed", peer.name, to.warnings.back()});
+  }
   for (std::string& text : of_.audit.findings().sentences())
     to.problems.push_back({"unserved", {}, std::move(text)});
   for (const detail::missing_host& one : of_.hosts.findings()) {

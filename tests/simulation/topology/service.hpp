@@ -5,6 +5,7 @@
 #include "environment.hpp"
 #include "memory_topic.hpp"
 #include "planted_fault.hpp"
+#include "seeds.hpp"
 
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/admin.hpp>
@@ -132,6 +133,7 @@ class service {
 
   testing::simulation_options options(bool verbose) {
     testing::simulation_options o{.seed = planned.seed, .nodes = {}};
+    o.network.has_relays = seeds::has_relays(planned.seed);
     for (std::size_t node = 0; node < planned.nodes; ++node) {
       o.nodes.push_back(node_name(node));
       if (node < 2) o.roles[node_name(node)].emplace_back(role_of_two);
