@@ -25,6 +25,10 @@ class one_way_request final : public request, public pool_allocated {
   const cause_ptr& why() const noexcept { return why_; }
   /// Turns the request into a successful answer.
   void succeed() noexcept { record_.kind = node_kind::reply; }
+  /// Whether an answer means that the message is lost, unless its sender sends it again.
+  bool needs_sender() const noexcept { return failed() && !is_passed_on; }
+
+  bool is_passed_on = false;  ///< another node has confirmed its transfer
 
  private:
   static const one_way_request& of(const node* x) noexcept {

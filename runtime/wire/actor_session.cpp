@@ -184,6 +184,8 @@ void actor_session::answer(lane on, request* x) noexcept {
     else if (reply(on, *x) == outlet::outcome::full && event)
       with_.home.dead(dead_letter_reason::overflow, event, nullptr);
     flush_soon();
+  } else if (x->one_way && static_cast<const detail::one_way_request*>(x)->needs_sender()) {
+    with_.home.dead(dead_letter_reason::unconfirmed, event, nullptr);
   }
   detail::destroy(x);
 }

@@ -40,6 +40,14 @@ bool is_request(const moving_item& x) noexcept {
   return x.message && x.message->type->kind == node_kind::request;
 }
 
+/// The next node has the item. A request still returns to its sender, which sends it again.
+void confirm(moving_item& x) noexcept {
+  if (!x.message) return;
+  if (!is_request(x)) destroy(std::exchange(x.message, nullptr));
+  else if (is_one_way_request(*x.message))
+    static_cast<one_way_request*>(x.message)->is_passed_on = true;
+}
+
 /// Gives a `one_way_request` the id that it had on its previous node. Nothing waits for its answer.
 class moved_sender final : public answer_sink {
  public:
@@ -49,8 +57,7 @@ class moved_sender final : public answer_sink {
         group_(&group) {}
 
   void answered(request* x) noexcept override {
-    // A key that moves again returns it, after its next node has got it.
-    if (x->failed() && x->status != errc::moved)
+    if (static_cast<one_way_request*>(x)->needs_sender())
       group_->home().dead(dead_letter_reason::unconfirmed, x->type->event, group_.get());
     destroy(x);
     delete this;
@@ -225,8 +232,7 @@ void transfers::on_answer(route& from) {
       unrouted_.push_back(std::move(key));
       continue;
     }
-    for (moving_item& x : sent)
-      if (has_arrived && x.message && !is_request(x)) destroy(std::exchange(x.message, nullptr));
+    if (has_arrived) std::ranges::for_each(sent, confirm);
     drop_items(sent, group_,
                is_refused ? dead_letter_reason::overflow : dead_letter_reason::unconfirmed);
     assign(std::move(key));

@@ -125,7 +125,7 @@ struct shop_site : site {
       charges = top.queue<queued_charge>("charges", desk);
       orders = top.keyed<order>({.id = "orders", .idempotency_ttl = ttl_of_orders}, &what);
       queue = top.queue<place>("placed", orders);
-      early_orders = top.keyed<early_order>("early", purses);
+      early_orders = top.queue<place>("placed_early", top.keyed<early_order>("early", purses));
       http::routes routes;
       routes.post<charge>("/purses/{id}", purses);
       api = top.add<http::router>("api", routes);
@@ -157,7 +157,7 @@ struct shop_site : site {
   std::vector<ref<charge>> ways;
   ref<queued_charge> charges;
   keyed_ref<order> orders;
-  keyed_ref<early_order> early_orders;
+  ref<place> early_orders;
   ref<place> queue;
   ref<http::request> api;
 };
@@ -271,6 +271,7 @@ TEST_CASE("a request that is replayed after another process's write repeats no r
 TEST_CASE("a continuation from `started()` does not take the keys of a message's turn") {
   shop_site s;
   REQUIRE(s.run.ask(s.early_orders, place{}));
+  s.run.advance(1s);
   CHECK(s.cents() == 80);
 }
 

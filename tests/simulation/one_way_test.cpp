@@ -207,18 +207,6 @@ TEST_CASE("a backlog whose sender has ended is counted if its next hand-over fai
   CHECK(applied + s.dead_letters() >= 600);
 }
 
-TEST_CASE("a host that stops acknowledges the sends that it has got") {
-  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
-    site s{{.seed = seed}};
-    s.repeat(1ms, [&s] { s.send(0, add{key_number(static_cast<int>(s.run.any(30)))}); });
-    s.run.advance(20ms);
-    s.stop(1);
-    s.end_load();
-    s.run.advance(1s);
-    CHECK(s.dead_letters() == 0);
-  }
-}
-
 TEST_CASE("a stop of the whole cluster keeps the sends that wait behind a window") {
   site s{{.callers = 0, .hosts = 3}};
   s.run.run_on(0, [&s](testing::simulated_node& n) {

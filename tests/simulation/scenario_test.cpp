@@ -183,6 +183,20 @@ TEST_CASE("a killed node that is back within one heartbeat rejoins cleanly") {
   CHECK(s.run.links(0, 1) == 1);
 }
 
+TEST_CASE("a node that stops acknowledges what it has got, so its peer counts no dead letter") {
+  stage s{{"alpha", "beta"}, {.limits = {.ack_every = 5s}}};
+  s.meet();
+  REQUIRE(s.ask(0, 1, 1));
+  s.run[0].run().send(s.far(0, 1), mark{7});
+  s.run.advance(50ms);
+  REQUIRE(s.seen[1] == std::vector{7});
+
+  s.run.shut_down(1);
+  REQUIRE(s.run.advance_until([&] { return s.ended(0, 1) == 1; }, 20s));
+
+  for (const std::uint64_t count : s.run[0].system().dead_letters()) CHECK(count == 0);
+}
+
 TEST_CASE("an asymmetric partition is noticed by the side that hears nothing") {
   stage s{{"alpha", "beta", "gamma"}};
   s.meet();
