@@ -50,7 +50,7 @@ struct cluster_shell::peer {
   node_incarnation linked{};  ///< the peer incarnation of the last link
   time_point next_clock_question{};
   detail::dial_failures failed_dials;  ///< since the last link
-  std::string logged_relay;
+  bool was_relayed = false;  ///< the last link
 
   const std::shared_ptr<wire::peer_session> session = std::make_shared<wire::peer_session>();
 

@@ -36,8 +36,8 @@ void cluster_shell::on_relay_gossip(peer& from, const gossip& g) {
   if (parting_) return;
   if (peer* const to = g.relay_request ? find(g.relay_request->peer) : nullptr) {
     gossip reply;
-    if (const auto ticket =
-            relays_.on_request(from.index, to->index, relay_state(*to), now(), options_.random)) {
+    if (const auto ticket = relays_.on_request(from.index, relay_state(from).since, to->index,
+                                               relay_state(*to), now(), options_.random)) {
       reply.relay_offer = {to->entry.name, *ticket};
       send_gossip(from, reply);
     }
@@ -79,11 +79,12 @@ void cluster_shell::set_relay(peer& p, const std::string& relay) {
     const std::lock_guard lock{p.guard};
     p.relay = relay;
   }
-  if (std::exchange(p.logged_relay, relay) == relay) return;
-  if (relay.empty())
+  const bool was_relayed = std::exchange(p.was_relayed, !relay.empty());
+  if (!relay.empty())
+    note(p, cluster_options::weight::warning, relay_problem(options_.node, p.entry.name, relay));
+  else if (was_relayed)
     note(p, cluster_options::weight::info,
          "node " + options_.node + " has a direct connection to node " + p.entry.name + " again");
-  else note(p, cluster_options::weight::warning, relay_problem(options_.node, p.entry.name, relay));
 }
 
 std::string relay_problem(const std::string& node, const std::string& peer,

@@ -26,9 +26,13 @@ std::vector<relay_rules::request> relay_rules::poll(std::span<const peer_state> 
                                                     time_point now) {
   std::vector<request> requests;
   const auto count = static_cast<peer_index>(peers.size());
+  const bool has_new_relay = std::ranges::any_of(peers, [this](const peer_state& each) {
+    return each.status == opinion::up && each.since >= polled_at_;
+  });
+  polled_at_ = now;
   for (peer_index peer = 0; peer < count; ++peer) {
     attempt& a = attempts_[peer];
-    if (peers[peer].status == opinion::up && !peers[peer].is_bypassed) {
+    if (has_new_relay || (peers[peer].status == opinion::up && !peers[peer].is_bypassed)) {
       a.next_request = {};
       a.pause = {};
     }
@@ -53,16 +57,18 @@ bool relay_rules::on_offer(peer_index peer, const peer_state& state, time_point 
 }
 
 std::optional<coppice::wire::relay_ticket> relay_rules::on_request(
-    peer_index from, peer_index peer, const peer_state& state, time_point now,
-    const std::function<std::uint64_t()>& random) {
-  // A peer that has just started or resumed is about to reach the other node directly.
-  if (state.status != opinion::up || now - state.since < options_.suspect_after)
+    peer_index from, time_point from_since, peer_index peer, const peer_state& state,
+    time_point now, const std::function<std::uint64_t()>& random) {
+  // A peer that has just started or resumed is about to reach the other node directly. If both are
+  // new to this node, it has returned itself.
+  const auto is_new = [&](time_point since) { return now - since < options_.suspect_after; };
+  if (state.status != opinion::up || (is_new(state.since) && !is_new(from_since)))
     return std::nullopt;
   if (from == peer || !state.has_direct_link || now - state.heard >= options_.heartbeat * 3 / 2)
     return std::nullopt;
   // An unused ticket stays valid, because its offer may still be in flight.
-  const auto [entry, is_new] = tickets_.try_emplace({from, peer});
-  if (is_new)
+  const auto [entry, is_added] = tickets_.try_emplace({from, peer});
+  if (is_added)
     std::ranges::generate(entry->second, [&] { return static_cast<std::byte>(random()); });
   return entry->second;
 }

@@ -60,10 +60,11 @@ class relay_rules {
   void on_dial_ended(peer_index peer) { attempts_[peer].is_dialling = false; }
 
   // ---- the relay ----------------------------------------------------------------------------
-  /// The ticket for `from`, unless this node cannot relay to `peer`.
+  /// The ticket for `from`, which is up since `from_since`, unless this node cannot relay to
+  /// `peer`.
   std::optional<coppice::wire::relay_ticket> on_request(
-      peer_index from, peer_index peer, const peer_state& state, time_point now,
-      const std::function<std::uint64_t()>& random);
+      peer_index from, time_point from_since, peer_index peer, const peer_state& state,
+      time_point now, const std::function<std::uint64_t()>& random);
   /// The peer that the ticket leads to. A ticket is valid once.
   std::optional<peer_index> redeem(const coppice::wire::relay_ticket& ticket);
 
@@ -78,6 +79,7 @@ class relay_rules {
   liveness_options options_;
   std::chrono::milliseconds first_pause_, max_pause_;
   std::vector<attempt> attempts_;
+  time_point polled_at_{};
   std::map<std::pair<peer_index, peer_index>, coppice::wire::relay_ticket> tickets_;
 };
 

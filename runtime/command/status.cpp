@@ -315,7 +315,7 @@ std::string status_table(const std::vector<node_row>& rows) {
     for (const std::string& child : r.missing) out += "  " + child + '\n';
     for (const std::string& outage : r.degraded) out += "  " + outage + '\n';
     for (const std::string& peer : r.cut_from.value_or(std::vector<std::string>{}))
-      out += "  an injected fault discards everything from " + peer + '\n';
+      out += "  an injected fault discards all direct traffic from " + peer + '\n';
     for (const std::string& line : mode_status_lines(r.modes)) out += "  " + line + '\n';
   }
   const auto insight = [](const node_row& r) {  // one node may be cut off from the members

@@ -111,6 +111,20 @@ TEST_CASE("a node that restarts during a broken link reaches its peer through a 
   CHECK(c.run.advance_until([&c] { return is_relayed(c, 1, 2); }, 3s));
 }
 
+TEST_CASE("the only relay is used again as soon as it has restarted") {
+  busy_cluster c{{.nodes = 3, .targets = {}}};
+  c.groups.cut(1, 2);
+  c.run.advance(2s);
+  for (const millis downtime : {100ms, 3'000ms, 13'000ms}) {
+    c.run.end(0, testing::crash::killed);
+    c.run.advance(1s + downtime);
+
+    c.run.start(0);
+
+    CHECK(c.run.advance_until([&c] { return is_relayed(c, 1, 2); }, 400ms));
+  }
+}
+
 TEST_CASE("a link whose dials are refused is relayed too") {
   busy_cluster c{{.targets = {}}};
   c.run.dials(1, 2, testing::dial_fate::refused);
