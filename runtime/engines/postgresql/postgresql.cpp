@@ -167,11 +167,11 @@ result<batch_outcome> postgresql::write_and_read(std::span<const change> changes
   const std::size_t first_read = changes.empty() ? 0 : 2;
   const bool only_reads = std::ranges::all_of(changes, &change::confirms);
   const std::string row_wait = row_wait_.milliseconds();
-  const auto results =
-      changes.empty() ? server_.transact(std::move(read_queries), confirm::reads)
-                      : server_.transact(
-                            {{lock_for_write, {cluster_.lock, row_wait}}, writes.as_query(id_)},
+  const auto results = [&] {
+    if (changes.empty()) return server_.transact(std::move(read_queries), confirm::reads);
+    return server_.transact({{lock_for_write, {cluster_.lock, row_wait}}, writes.as_query(id_)},
                             only_reads ? confirm::reads : confirm::commit, std::move(read_queries));
+  }();
   if (!results) return failed_write(results.error());
 
   batch_outcome done;
