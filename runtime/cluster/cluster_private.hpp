@@ -143,7 +143,8 @@ class cluster_shell final : public wire::link_events, public wire::time_planner 
   void on_writable(wire::link& to) override;
   void on_closed(wire::link& closed, bool refused, std::string_view why) override;
   void on_dial_failed(std::string_view peer, bool refused, std::string_view why) override;
-  void on_relayed_dial_failed(std::string_view peer, std::string_view why) override;
+  void on_relayed_dial_failed(std::string_view peer, std::string_view relay,
+                              std::string_view why) override;
   std::optional<wire::relay_target> on_ticket(const wire::relay_ticket& ticket) override;
   void on_time() override;
   void on_refused(std::string_view address, std::string_view why) override;
@@ -259,6 +260,7 @@ class cluster_shell_access {
   static std::unique_ptr<cluster> make(system& home, cluster_options options,
                                        std::unique_ptr<wire::carrier> carrier);
   static cluster_shell& of(cluster& c) noexcept;
+  static detail::group_clients& clients_of(cluster& c) noexcept { return c.impl_->clients; }
 };
 
 }  // namespace coppice

@@ -43,7 +43,7 @@ void cluster_shell::on_relay_gossip(peer& from, const gossip& g) {
     }
   }
   if (peer* const to = g.relay_offer ? find(g.relay_offer->peer) : nullptr;
-      to && relays_.on_offer(to->index, relay_state(*to), now()))
+      to && relays_.on_offer({from.index, to->index}, relay_state(*to), now()))
     carrier_->dial_through(
         {to->entry.name, from.entry.name, from.entry.address, g.relay_offer->ticket});
 }
@@ -58,20 +58,23 @@ std::optional<wire::relay_target> cluster_shell::on_ticket(const wire::relay_tic
 }
 
 void cluster_shell::on_relayed_link(peer& p, connection& c, time_point at) {
-  relays_.on_dial_ended(p.index);
-  if (!relays_.needs_relay(relay_state(p), at)) return c.link->close("it is not needed any more");
   const wire::link_info& info = c.link->info();
-  c.of = &p;
   c.relay = find(info.relay);
+  relays_.on_dial_ended({c.relay->index, p.index});
+  if (!relays_.needs_relay(relay_state(p), at)) return c.link->close("it is not needed any more");
+  c.of = &p;
   p.machine->relayed_link_opened(c.id, info.relay, info.certificate_name, at);
 }
 
-void cluster_shell::on_relayed_dial_failed(std::string_view name, std::string_view why) {
+void cluster_shell::on_relayed_dial_failed(std::string_view name, std::string_view relay,
+                                           std::string_view why) {
   peer* const p = find(name);
-  if (!p) return;
-  relays_.on_dial_ended(p->index);
+  const peer* const through = find(relay);
+  if (!p || !through) return;
+  relays_.on_dial_ended({through->index, p->index});
   note(*p, cluster_options::weight::debug,
-       "node " + p->entry.name + " cannot be reached through a relay: " + std::string{why});
+       "node " + p->entry.name + " cannot be reached through node " + through->entry.name + ": " +
+           std::string{why});
 }
 
 void cluster_shell::set_relay(peer& p, const std::string& relay) {

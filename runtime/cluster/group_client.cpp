@@ -5,6 +5,7 @@
 #include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/actors/detail/wait_budget.hpp>
+#include <coppice/runtime/cluster/stop_sequence_private.hpp>
 #include <coppice/supervision/children.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -280,6 +281,17 @@ result<cell_ptr> group_clients::get(system& home, const std::string& path,
   const entry& client = all_.at(path);
   for (const group_event& event : events) client.events->add(event);
   return client.actor;
+}
+
+void group_clients::stop(const stop_sequence& node_stop) {
+  const std::lock_guard lock{mutex_};
+  for (const auto& [path, client] : all_) request_stop(*client.actor, node_stop);
+}
+
+bool group_clients::have_stopped() {
+  const std::lock_guard lock{mutex_};
+  return std::ranges::all_of(
+      all_, [](const auto& each) { return each.second.actor->state() == cell_state::ended; });
 }
 
 }  // namespace coppice::detail

@@ -46,6 +46,7 @@ struct group_wanted {
 };
 
 class client_events;
+class stop_sequence;
 
 /// A node's clients. There is one for each path, because a durable actor deduplicates the requests
 /// of a node as one sequence. Thread-safe.
@@ -55,6 +56,9 @@ class group_clients {
 
   result<cell_ptr> get(system& home, const std::string& path,
                        const std::vector<group_event>& events);
+  /// Begins the step `stop_clients`.
+  void stop(const stop_sequence& node_stop);
+  bool have_stopped();
 
  private:
   struct entry {

@@ -22,9 +22,9 @@ bool relay_rules::needs_relay(const peer_state& peer, time_point now) const {
   return peer.status != opinion::unknown || now - peer.since >= options_.suspect_after;
 }
 
-std::vector<relay_rules::request> relay_rules::poll(std::span<const peer_state> peers,
-                                                    time_point now) {
-  std::vector<request> requests;
+std::vector<relay_rules::route> relay_rules::poll(std::span<const peer_state> peers,
+                                                  time_point now) {
+  std::vector<route> requests;
   const auto count = static_cast<peer_index>(peers.size());
   const bool has_new_relay = std::ranges::any_of(peers, [this](const peer_state& each) {
     return each.status == opinion::up && each.since >= polled_at_;
@@ -36,24 +36,24 @@ std::vector<relay_rules::request> relay_rules::poll(std::span<const peer_state> 
       a.next_request = {};
       a.pause = {};
     }
-    if (a.is_dialling || now < a.next_request || !needs_relay(peers[peer], now)) continue;
+    if (now < a.next_request || !needs_relay(peers[peer], now)) continue;
     a.pause = std::max(first_pause_, std::min(2 * a.pause, max_pause_));
     a.next_request = now + a.pause;
     std::uint32_t asked = 0;
     for (peer_index seen = 0; seen < count && asked < options_.indirect_probes; ++seen) {
       const peer_index relay = a.next_relay++ % count;
-      if (peers[relay].status != opinion::up || !peers[relay].has_direct_link) continue;
+      if (peers[relay].status != opinion::up || !peers[relay].has_direct_link ||
+          dials_.contains({relay, peer}))
+        continue;
       requests.push_back({relay, peer});
       ++asked;
     }
-    // If all were asked, the next round begins elsewhere, because the first offer is taken.
-    if (asked < options_.indirect_probes || count <= asked + 1) ++a.next_relay;
   }
   return requests;
 }
 
-bool relay_rules::on_offer(peer_index peer, const peer_state& state, time_point now) {
-  return needs_relay(state, now) && !std::exchange(attempts_[peer].is_dialling, true);
+bool relay_rules::on_offer(route offered, const peer_state& state, time_point now) {
+  return needs_relay(state, now) && dials_.insert(offered).second;
 }
 
 std::optional<coppice::wire::relay_ticket> relay_rules::on_request(

@@ -6,10 +6,12 @@
 #include <coppice/runtime/wire/link.hpp>
 
 #include <chrono>
+#include <compare>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -42,9 +44,11 @@ class relay_rules {
     bool has_direct_link = false;
     bool is_in_relayed_handshake = false;
   };
-  struct request {
+  struct route {
     peer_index relay;
     peer_index peer;
+
+    auto operator<=>(const route&) const = default;
   };
 
   relay_rules(const liveness_options& options, const coppice::wire::limits& limits,
@@ -52,12 +56,13 @@ class relay_rules {
 
   // ---- the node that needs a relay ----------------------------------------------------------
   /// To be called often, with the states of all peers. Returns the requests to send.
-  std::vector<request> poll(std::span<const peer_state> peers, time_point now);
+  std::vector<route> poll(std::span<const peer_state> peers, time_point now);
   /// Whether a relayed link to the peer would be used now.
   bool needs_relay(const peer_state& peer, time_point now) const;
   /// Whether to dial through the node that has made an offer. If so, `on_dial_ended` must follow.
-  bool on_offer(peer_index peer, const peer_state& state, time_point now);
-  void on_dial_ended(peer_index peer) { attempts_[peer].is_dialling = false; }
+  /// All offers are dialled, because a relay's address may not be reachable.
+  bool on_offer(route offered, const peer_state& state, time_point now);
+  void on_dial_ended(route dialled) { dials_.erase(dialled); }
 
   // ---- the relay ----------------------------------------------------------------------------
   /// The ticket for `from`, which is up since `from_since`, unless this node cannot relay to
@@ -73,12 +78,12 @@ class relay_rules {
     time_point next_request{};
     std::chrono::milliseconds pause{0};
     peer_index next_relay = 0;
-    bool is_dialling = false;
   };
 
   liveness_options options_;
   std::chrono::milliseconds first_pause_, max_pause_;
   std::vector<attempt> attempts_;
+  std::set<route> dials_;
   time_point polled_at_{};
   std::map<std::pair<peer_index, peer_index>, coppice::wire::relay_ticket> tickets_;
 };

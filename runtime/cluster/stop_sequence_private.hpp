@@ -23,6 +23,7 @@ class stop_sequence {
     drain,
     stop_tree,
     kill_tree,  ///< only if the tree has not stopped in time
+    stop_clients,  ///< those of `cluster::group` pass on the messages that they still hold
     leave_cluster,
     stop_threads,  ///< the last step
   };
@@ -57,7 +58,8 @@ class stop_sequence {
     } else if (step_ == step::drain)
       begin(step::stop_tree, tree - std::max(tree / 10, milliseconds{1}));
     else if (step_ == step::stop_tree && !is_complete) begin(step::kill_tree, tree);
-    else if (step_ < step::leave_cluster)
+    else if (step_ < step::stop_clients) begin(step::stop_clients, tree);
+    else if (step_ == step::stop_clients)
       begin(step::leave_cluster, std::min(left(now) / 2, longest_leave));
     else begin(step::stop_threads, left(now));
   }
@@ -80,7 +82,8 @@ inline void prepare_drain(core& home, const stop_sequence& stop) {
   context_of(home).must_leave_at = home.clock.now() + stop.limit().count();
 }
 
-/// Begins the step `stop_tree`. The actors' mailboxes get at most half of its time.
+/// Begins the step `stop_tree` or `stop_clients`. The actors' mailboxes get at most half of its
+/// time.
 inline void request_stop(cell& top, const stop_sequence& stop) {
   top.stop(exit_reason::shutdown(), 0, false, stop.limit().count() / 2);
 }

@@ -34,10 +34,10 @@ using std::chrono::milliseconds;
 namespace {
 
 /// Waits for the queued messages that are running on this node, and starts no further one.
-bool finish_attempts(detail::core& home, milliseconds limit) {
+bool poll_until(detail::core& home, milliseconds limit, const std::function<bool()>& is_done) {
   constexpr milliseconds poll_interval{2};
-  for (const detail::tick until = home.clock.read() + limit.count();
-       !home.attempts.drain(home.clock.read()); std::this_thread::sleep_for(poll_interval))
+  for (const detail::tick until = home.clock.read() + limit.count(); !is_done();
+       std::this_thread::sleep_for(poll_interval))
     if (home.clock.read() >= until) return false;
   return true;
 }
@@ -252,9 +252,12 @@ result<void> node::implementation::plant() {
 bool node::implementation::execute(const detail::stop_sequence& stop) {
   detail::core& actors = detail::core_of(*home);
   cluster_shell& shell = cluster_shell_access::of(*nodes);
+  detail::group_clients& clients = cluster_shell_access::clients_of(*nodes);
   switch (stop.current()) {
     using enum detail::stop_sequence::step;
-    case finish_jobs: return finish_attempts(actors, stop.limit());
+    case finish_jobs:
+      return poll_until(actors, stop.limit(),
+                        [&] { return actors.attempts.drain(actors.clock.read()); });
     case drain:
       detail::prepare_drain(actors, stop);
       handing_over = true;
@@ -265,6 +268,9 @@ bool node::implementation::execute(const detail::stop_sequence& stop) {
     case kill_tree:
       detail_ref::get(tree.value().root())->kill(exit_reason::killed());
       return tree->wait_until_ended(stop.limit()).has_value();
+    case stop_clients:
+      clients.stop(stop);
+      return poll_until(actors, stop.limit(), [&] { return clients.have_stopped(); });
     case leave_cluster:
       crashes->stop();
       shell.stop(stop.limit());

@@ -166,7 +166,7 @@ void network::dial(dialled d, const std::string& peer) {
 void network::tell_failed(const dialled& d, bool refused, const std::string& why,
                           wire::link_events& events) {
   if (d.spliced) close(*d.spliced, 1, why);
-  else if (d.relayed) events.on_relayed_dial_failed(d.relayed->peer, why);
+  else if (d.relayed) events.on_relayed_dial_failed(d.relayed->peer, d.relayed->relay, why);
   else events.on_dial_failed(names_[d.to], refused, why);
 }
 

@@ -459,14 +459,23 @@ struct simulation::implementation {
         if (top) coppice::detail::request_stop(*top, stop);
         break;
       case kill_tree: top->kill(exit_reason::killed()); break;
+      case stop_clients: {
+        auto& clients = cluster_shell_access::clients_of(*n.cluster);
+        // Without clients, no time passes.
+        if (clients.have_stopped()) return advance(i, stop, true);
+        clients.stop(stop);
+        is_complete = [&clients] { return clients.have_stopped(); };
+        break;
+      }
       case leave_cluster:
       case stop_threads: return leave(i, stop.limit());  // the process ends once it has left
     }
-    when(i, is_complete, time.now() + stop.limit(), [this, i, stop](bool has_succeeded) {
-      auto next = stop;
-      next.advance(has_succeeded, time.now());
-      execute(i, next);
-    });
+    when(i, is_complete, time.now() + stop.limit(),
+         [this, i, stop](bool has_succeeded) { advance(i, stop, has_succeeded); });
+  }
+  void advance(std::size_t i, coppice::detail::stop_sequence stop, bool has_succeeded) {
+    stop.advance(has_succeeded, time.now());
+    execute(i, stop);
   }
 
   void leave(std::size_t i, std::chrono::milliseconds deadline) {

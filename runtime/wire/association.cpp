@@ -133,8 +133,9 @@ void association::dial_failed(bool refused, std::string_view why, time_point now
 }
 
 void association::dial_lost(bool refused, std::string_view why, time_point now) {
-  // Where nobody listens no process is, unless it has just said hello.
-  if (refused && link_ == no_link && !welcoming()) {
+  // Where nobody listens no process is, unless it has just said hello. A session that has needed a
+  // relay may be behind a firewall that refuses.
+  if (refused && link_ == no_link && !welcoming() && !is_relayed_) {
     end_session(session_end::refused,
                 "nothing is listening at node " + peer_ + "'s address: " + printable(why, 200));
     short_lived_ = 0;  // its process had ended, which says nothing of links to the next one
@@ -453,7 +454,7 @@ void association::close_others(link_id but, const char* why) {
 
 void association::end_session(session_end reason, std::string why) {
   if (!in_session_) return;
-  in_session_ = false;
+  in_session_ = is_relayed_ = false;
   session_deadline_.reset();
   auto& a = add_action(kind::session_ended);
   a.reason = reason;

@@ -272,7 +272,7 @@ class association {
 
   // The link that carries it.
   link_id link_ = no_link;
-  bool is_relayed_ = false;
+  bool is_relayed_ = false;  ///< or the last link of this session was
   time_point attached_at_{};
   std::optional<time_point> farewell_{};  ///< by then the peer has closed it
 

@@ -99,7 +99,8 @@ class link_events {
     static_cast<void>(why);
   }
   /// Instead of `on_open` for a `dial_through`.
-  virtual void on_relayed_dial_failed(std::string_view /*peer*/, std::string_view /*why*/) {}
+  virtual void on_relayed_dial_failed(std::string_view /*peer*/, std::string_view /*relay*/,
+                                      std::string_view /*why*/) {}
   /// An incoming connection has shown a ticket. It is relayed to the result, without further
   /// events, or else refused.
   virtual std::optional<relay_target> on_ticket(const relay_ticket& /*ticket*/) {

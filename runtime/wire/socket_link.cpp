@@ -388,7 +388,8 @@ void socket_link::finish() {
     orderly = orderly_;
   }
   if (was_open_) core_->events().on_closed(*this, false, why);
-  else if (!info_.relay.empty()) core_->events().on_relayed_dial_failed(info_.dialled, why);
+  else if (!info_.relay.empty())
+    core_->events().on_relayed_dial_failed(info_.dialled, info_.relay, why);
   else if (info_.outgoing) core_->events().on_dial_failed(info_.dialled, false, why);
   else if (!is_passed_on_) core_->events().on_refused(info_.address, why);
   if (!orderly) return core_->gone(self);

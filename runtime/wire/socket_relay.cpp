@@ -142,12 +142,12 @@ void socket_relay::end_dial(const std::string& id, int socket, const std::string
 void socket_relay::dial(relayed_dial request) {
   const std::string address = request.address;
   connect(address, [this, request = std::move(request)](int socket, const std::string& why) {
-    if (socket < 0) return to_.failed(request.peer, why);
+    if (socket < 0) return to_.failed(request, why);
     const auto frame = ticket_frame(request.ticket);
     if (std::cmp_not_equal(::send(socket, frame.data(), frame.size(), MSG_NOSIGNAL | MSG_DONTWAIT),
                            frame.size())) {
       ::close(socket);
-      return to_.failed(request.peer, "the connection accepts no data");
+      return to_.failed(request, "the connection accepts no data");
     }
     link_info info;
     info.address = request.address;

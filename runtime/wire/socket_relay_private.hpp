@@ -33,7 +33,7 @@ class socket_relay {
   struct events {
     /// The ticket has been sent. The callee owns the socket.
     std::function<void(int socket, link_info info)> connected;
-    std::function<void(const std::string& peer, const std::string& why)> failed;
+    std::function<void(const relayed_dial& request, const std::string& why)> failed;
   };
 
   socket_relay(boost::asio::io_context& io, std::chrono::milliseconds connect_deadline, events to);

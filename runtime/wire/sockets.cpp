@@ -51,8 +51,8 @@ socket_core::socket_core(socket_options options)
                      }}),
       relay_(io_, options_.connect_deadline,
              {[this](int socket, link_info info) { begin(socket, std::move(info)); },
-              [this](const std::string& peer, const std::string& why) {
-                events_->on_relayed_dial_failed(peer, why);
+              [this](const relayed_dial& request, const std::string& why) {
+                events_->on_relayed_dial_failed(request.peer, request.relay, why);
               }}),
       received_(read_bytes),
       unsealed_(options_.tls.insecure ? 0 : read_bytes) {}

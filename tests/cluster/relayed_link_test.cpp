@@ -95,7 +95,9 @@ TEST_CASE("a connection whose ticket was never issued is refused") {
     void on_writable(wire::link&) override {}
     void on_closed(wire::link&, bool, std::string_view) override {}
     void on_dial_failed(std::string_view, bool, std::string_view) override {}
-    void on_relayed_dial_failed(std::string_view, std::string_view) override { has_failed = true; }
+    void on_relayed_dial_failed(std::string_view, std::string_view, std::string_view) override {
+      has_failed = true;
+    }
     void on_time() override {}
     std::atomic<bool> is_open{false}, has_failed{false};
   } seen;

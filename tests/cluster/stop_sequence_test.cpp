@@ -34,6 +34,7 @@ TEST_CASE("a node without running jobs drains for half of its stop deadline, and
   CHECK(steps_of(25s, true) == step_limits{{stop_step::finish_jobs, 20'834ms},
                                            {stop_step::drain, 12'500ms},
                                            {stop_step::stop_tree, 22'050ms},
+                                           {stop_step::stop_clients, 24'500ms},
                                            {stop_step::leave_cluster, 2s},
                                            {stop_step::stop_threads, 25s}});
   CHECK(steps_of(10min, true).at(1).second == 5min);
@@ -44,7 +45,8 @@ TEST_CASE("a stop whose steps all time out kills the tree, and ends at its deadl
                                             {stop_step::drain, 5s},
                                             {stop_step::stop_tree, 4'050ms},
                                             {stop_step::kill_tree, 450ms},
-                                            {stop_step::leave_cluster, 250ms},
+                                            {stop_step::stop_clients, 1ms},
+                                            {stop_step::leave_cluster, 249ms},
                                             {stop_step::stop_threads, 250ms}});
 }
 
@@ -52,7 +54,7 @@ TEST_CASE("a stop without time skips no step, and no limit is negative") {
   for (const auto deadline : {-5ms, 0ms, 1ms, 400ms}) {
     CAPTURE(deadline.count());
     const step_limits all = steps_of(deadline, false);
-    CHECK(all.size() == 6);
+    CHECK(all.size() == 7);
     for (const auto& [step, limit] : all) CHECK(limit >= 0ms);
     CHECK(all.back().second > 0ms);
   }

@@ -23,13 +23,23 @@ struct increment {
   static constexpr auto key = &increment::counter;
   using reply = total;
 };
+struct slow_increment {
+  static constexpr std::string_view name = "client.slow_increment";
+  std::string counter;
+  static constexpr auto key = &slow_increment::counter;
+};
 struct keyless {
   static constexpr std::string_view name = "client.keyless";
   using reply = done;
 };
 
-class stored_counter : public durable<total, increment> {
+class stored_counter : public durable<total, increment, slow_increment> {
  public:
+  task<> on(const slow_increment&) {
+    auto working = pause(5ms);
+    co_await working;
+    ++change().count;
+  }
   total on(const increment&) { return {++change().count}; }
 };
 class plain_counter : public actor<increment> {
@@ -111,6 +121,21 @@ TEST_CASE("a client keeps a burst that precedes its first lookup") {
   c.run.advance(5s);
   CHECK(c.add("keyed", "a").value().count == 25'001);
   CHECK(detail::core_of(c.run[client].system()).reserve->used() == 0);
+}
+
+TEST_CASE("a client's node passes on its sends before it stops") {
+  counters c;
+  REQUIRE(c.add("counters", "a"));
+  const auto all = c.run[client].cluster().group<slow_increment>("/app/counters");
+  c.run.run_on(client, [&all](testing::simulated_node& n) {
+    for (int i = 0; i < 3'000; ++i) n.run().send(all, slow_increment{"a"});
+  });
+
+  c.run.shut_down(client);
+  c.run.advance(40s);
+
+  CHECK_FALSE(c.run[client].running());
+  CHECK(c.add("counters", "a", 0).value().count == 3'002);
 }
 
 TEST_CASE("a client's durable requests take effect once if their replies are lost with a node") {

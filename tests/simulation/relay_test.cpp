@@ -135,6 +135,22 @@ TEST_CASE("a link whose dials are refused is relayed too") {
   CHECK(c.run.advance_until([&c] { return is_relayed(c, 1, 2); }, 1s));
   c.run.advance(20s);
   CHECK(c.run[1].sessions_ended_with(2) == 1);
+
+  c.run.shut_down(relay_of(c, 1, 2));
+  c.run.advance(5s);
+  CHECK(c.view(1, 2).opinion == opinion::up);
+  CHECK(c.run[1].sessions_ended_with(2) == 1);
+}
+
+TEST_CASE("a relay whose address cannot be dialled delays no other") {
+  for (const std::size_t hidden : {0U, 3U}) {
+    busy_cluster c{{.targets = {}}};
+    for (const std::size_t from : {1U, 2U}) c.run.dials(from, hidden, testing::dial_fate::hangs);
+
+    c.groups.cut(1, 2);
+
+    CHECK(c.run.advance_until([&c] { return is_relayed(c, 1, 2); }, 1500ms));
+  }
 }
 
 TEST_CASE("a pause, a restart or `indirect_probes = 0` leads to no relay") {
