@@ -141,10 +141,12 @@ TEST_CASE("a recalled request gets a reply that is too large for the record") {
   std::map<std::size_t, ref<large_change>> groups;
   cluster_of_groups c{{.nodes = 3,
                        .has_only_plain_keys = true,
-                       .add = [&groups](testing::simulated_node& n, children& top) {
-                         groups[n.index()] =
-                             top.keyed<large_replier>({.id = "large", .role = "host"});
-                       }}};
+                       .add =
+                           [&groups](testing::simulated_node& n, children& top) {
+                             groups[n.index()] =
+                                 top.keyed<large_replier>({.id = "large", .role = "host"});
+                           },
+                       .adjust = without_relays}};
   c.start();
   const auto begin = [&](const std::string& key) {
     std::optional<testing::executor::question<large_change>> asked;

@@ -130,6 +130,7 @@ TEST_CASE("fields that a later version has appended are passed over, missing one
     std::uint64_t session = 1;
     received has{};
     std::uint64_t message_bytes = 0;
+    std::vector<std::string> relays{};
     std::string mood = "good";
     std::vector<std::pair<int, int>> more{{1, 2}};
   };
