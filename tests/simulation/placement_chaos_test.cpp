@@ -159,7 +159,10 @@ class play {
       if (const std::size_t node = run_.any(node_count); affected.insert(node).second) change(node);
       run_.advance(run_.any(2) == 0 ? millis{run_.any(10)} : millis{run_.any(800)});
     }
-    run_.advance(5s);
+    // A holder follows the end of its peers' bypass at its next poll, and then gets its actor back.
+    run_.advance(4800ms);
+    has_recent_bypass_ = has_bypass();
+    run_.advance(200ms);
     c_.unready.clear();
     // The checks make requests, which can add instances.
     for (const instance& each : std::deque{c_.instances}) {
@@ -176,7 +179,7 @@ class play {
   /// The node of the durable singleton; empty if a substitute may have answered. A bypass can begin
   /// or end during the request.
   std::optional<std::uint32_t> settled_keeper() {
-    const bool had_bypass = has_bypass();
+    const bool had_bypass = has_recent_bypass_ || has_bypass();
     const std::uint32_t host = c_.host_of(durable_singleton);
     if (had_bypass || has_bypass()) return std::nullopt;
     return host;
@@ -295,6 +298,7 @@ class play {
   cluster_of_groups c_;
   testing::simulation& run_ = c_.run;
   std::set<std::size_t> drained_, leaving_, joining_;
+  bool has_recent_bypass_ = false;
 };
 
 }  // namespace
