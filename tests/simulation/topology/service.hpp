@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include "../deletion_checker.hpp"
+#include "deletion_checker.hpp"
 #include "environment.hpp"
 #include "memory_topic.hpp"
 #include "planted_fault.hpp"
