@@ -123,6 +123,8 @@ class Checker:
         # For a file that the build does not compile, clang-tidy borrows the options of a similar
         # one, which may belong to a lower layer.
         options = [f"-I{path}" for path in (Path("tests/support").resolve(), *self.build.glob("include/*"))]
+        # A header in a subfolder of a test directory may include those of that directory.
+        options += [f"-idirafter{file.parent.parent}" for file in batch if file.suffix == ".hpp"]
         options += ["-ferror-limit=0", "-Xclang", "-header-include-file", "-Xclang", str(scratch / "headers")]
         command = ["clang-tidy-22", "--quiet", "-p", str(self.build), "--checks=-clang-analyzer-*",
                    "--header-filter=.", *(f"--extra-arg={option}" for option in options)]
