@@ -33,7 +33,7 @@ using std::chrono::milliseconds;
 
 namespace {
 
-/// Waits for the queued messages that are running on this node, and starts no further one.
+/// Returns false if `is_done` does not hold within `limit`.
 bool poll_until(detail::core& home, milliseconds limit, const std::function<bool()>& is_done) {
   constexpr milliseconds poll_interval{2};
   for (const detail::tick until = home.clock.read() + limit.count(); !is_done();
