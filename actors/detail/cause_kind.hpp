@@ -16,6 +16,7 @@ namespace coppice::detail {
 enum class cause_kind : std::uint8_t {
   none = 0,
   unhandled_error = 128,  ///< the start of a range; see `kind_of_unhandled`
+  evicted = 243,  ///< from a mailbox that drops its oldest messages
   other_delivery_crashed = 244,  ///< and has interrupted the handler of this one
   changed_repeat = 245,  ///< see `is_changed_repeat`
   long_chain = 246,  ///< of asks; the cause of a `lasting_limit::service`
@@ -32,7 +33,7 @@ constexpr cause_kind kind_of_unhandled(errc code) noexcept {
   return static_cast<cause_kind>(static_cast<int>(cause_kind::unhandled_error) +
                                  static_cast<int>(code));
 }
-static_assert(kind_of_unhandled(last_errc) < cause_kind::other_delivery_crashed);
+static_assert(kind_of_unhandled(last_errc) < cause_kind::evicted);
 
 inline cause_ptr cause_of_kind(cause_kind kind, std::string what, std::string where = {},
                                std::uint32_t incarnation = 0, cause_ptr because = nullptr) {

@@ -199,8 +199,13 @@ void cell::refused(node* x, lane::outcome why) noexcept {
     return;
   if ((why = push_beside_returned(x, why)) == lane::outcome::put) return;
   if (admits_own_message(x, why)) return;
+  if (advice.empty()) advice = overflow_advice(*this, why);
+  // Only its sender knows whether another node has applied it.
+  if (is_one_way_request(*x))
+    return answer_failed(static_cast<request*>(x), errc::overloaded,
+                         make_cause(std::string{advice}, path()));
   report_gap(*this, *x);
-  home().dead(as_dead_letter(why), *x, this, advice.empty() ? overflow_advice(*this, why) : advice);
+  home().dead(as_dead_letter(why), *x, this, advice);
   destroy(x);
 }
 

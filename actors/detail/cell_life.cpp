@@ -312,13 +312,13 @@ void cell::settle(node* x, const exit_reason& why) noexcept {
 
 void cell::drop(node* x, dead_letter_reason why, std::string_view advice) noexcept {
   if (is_tracked() && x->type->counted()) tracker_of(*this).note_loss();
-  // The group of a one-way request can send it to the actor's successor.
-  const bool is_lost = is_one_way_request(*x) && why == dead_letter_reason::evicted;
-  switch (is_lost ? node_kind::event : x->type->kind) {
+  switch (x->type->kind) {
     case node_kind::request:
     case node_kind::credit:
-      answer_failed(static_cast<request*>(x), as_error(why),
-                    make_cause("dropped from the mailbox", path()));
+      answer_failed(
+          static_cast<request*>(x), as_error(why),
+          cause_of_kind(why == dead_letter_reason::evicted ? cause_kind::evicted : cause_kind::none,
+                        "dropped from the mailbox", path()));
       return;
     case node_kind::event: home().dead(why, *x, this, advice); break;
     default: break;

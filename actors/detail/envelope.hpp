@@ -220,6 +220,7 @@ struct call_mark {
   std::uint64_t number = 0;  ///< rises with each of its calls, over its restarts too; 0: none
   std::uint64_t oldest = 0;  ///< for the same key: no answer to an older one is waited for
   std::uint64_t after = 0;  ///< for the same key: the one before it that has no answer; 0: none
+  std::uint64_t after_one_way = 0;  ///< likewise, among the one-way messages
   // Of a queue's delivery, which may come again after its node was lost:
   std::string_view lane{};  ///< whose it is; empty: it is none
   std::uint64_t event = 0;  ///< for the same key it rises with each event
@@ -232,7 +233,7 @@ struct call_mark {
   bool is_sent_on() const noexcept { return number != 0; }  ///< by a group
   /// What stays with the message when a group or a guard passes it on.
   call_mark passed_on() const noexcept {
-    return {{}, 0, 0, 0, lane, event, {}, delivery, original};
+    return {{}, 0, 0, 0, 0, lane, event, {}, delivery, original};
   }
 };
 

@@ -57,8 +57,7 @@ bool persister::intercept(request* x) {
     if (place_->returns_replay && here_.handled() <= place_->replayed_up_to)
       return return_to_sender(x, "another process keeps writing the actor's record");
     if (!dedup_.is_in_sequence(*which))
-      return return_to_sender(x,
-                              "the actor has restarted, and an earlier reply is still in flight");
+      return return_to_sender(x, "an earlier message of its node has no known outcome yet");
   }
   return which && (intercept_delivery(x, *which) || intercept_request(x, *which));
 }

@@ -16,7 +16,7 @@ namespace {
 
 using detail::forwarding;
 
-constexpr std::size_t call_fields = 3, partition_fields = 6, attempt_fields = 10, key_fields = 13;
+constexpr std::size_t call_fields = 4, partition_fields = 7, attempt_fields = 11, key_fields = 14;
 /// The route of a one-way event is its `forwarding`, or this number.
 constexpr std::uint8_t after_gap = 3;
 
@@ -29,6 +29,7 @@ void write_mark(detail::writer& to, const detail::call_mark& mark, const detail:
   to.unsigned_integer(mark.number);
   to.unsigned_integer(mark.oldest);
   to.unsigned_integer(mark.after);
+  to.unsigned_integer(mark.after_one_way);
   if (fields == call_fields) return;
   to.text(mark.lane);
   to.unsigned_integer(mark.event);
@@ -59,7 +60,7 @@ bool read_mark(detail::reader& from, route& into) {
   if (!from.array(fields)) return false;
   if (fields < call_fields) return from.fail("a call's number has too few fields");
   if (!from.unsigned_integer(mark.number) || !from.unsigned_integer(mark.oldest) ||
-      !from.unsigned_integer(mark.after))
+      !from.unsigned_integer(mark.after) || !from.unsigned_integer(mark.after_one_way))
     return false;
   if (fields < partition_fields) return skip_rest(from, fields - call_fields);
   if (!from.text(mark.lane) || !from.unsigned_integer(mark.event) || !from.text(mark.key))

@@ -2,6 +2,7 @@
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
 
 #include <coppice/actors/detail/attempt.hpp>
+#include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/one_way_request.hpp>
 #include <coppice/actors/log.hpp>
@@ -193,7 +194,9 @@ class one_way_sender final : public answer_sink, public pool_allocated {
   void answered(request* x) noexcept override {
     if (x->failed()) {
       const auto& failed = *static_cast<one_way_request*>(x);
-      const dead_letter_reason reason = reason_of(*x);
+      const dead_letter_reason reason = find_cause(cause_kind::evicted, failed.why())
+                                            ? dead_letter_reason::evicted
+                                            : reason_of(*x);
       const bool has_advice = reason == dead_letter_reason::overflow && failed.why();
       ledger_->group->home().dead(reason, failed.event(), ledger_->group.get(),
                                   has_advice ? failed.why()->what : std::string_view{});

@@ -198,7 +198,11 @@ void keyed_group::router::send_to(routed_request& x, std::uint32_t to) {
                                               !moves_.contains(key))
     note_forwarded(key);
   // Only durable actors remember request ids across restarts of this node.
-  x.call->goes_to(to, !is_new ? 0 : durable_ ? ++context_.last_request_id : x.call->order(), now());
+  x.call->goes_to(to,
+                  !is_new    ? 0
+                  : durable_ ? ++context_.last_request_id
+                             : x.call->order(),
+                  now(), x.what->one_way);
   begin_forwarding(x, ledger_, to, durable_);
   if (to == placement::here)
     group_.serve(std::string{x.call->key()}, x.what, x.call->mark().was_held);

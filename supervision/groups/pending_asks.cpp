@@ -8,6 +8,21 @@
 
 namespace coppice::detail {
 
+namespace {
+
+/// The greatest of the ascending `ids` that is below `id`, or zero.
+std::uint64_t id_before(const std::vector<std::uint64_t>& ids, std::uint64_t id) noexcept {
+  const auto found = std::ranges::lower_bound(ids, id);
+  return found == ids.begin() ? 0 : found[-1];
+}
+
+void erase_id(std::vector<std::uint64_t>& ids, std::uint64_t id) noexcept {
+  if (const auto found = std::ranges::lower_bound(ids, id); found != ids.end() && *found == id)
+    ids.erase(found);
+}
+
+}  // namespace
+
 bool pending_asks_by_key::has(const std::string& key) const {
   std::lock_guard lock{mutex_};
   return !keys_.empty() && keys_.contains(key);
@@ -38,9 +53,8 @@ pending_ask::pending_ask(std::shared_ptr<pending_asks_by_key> by_key, std::strin
 
 pending_ask::~pending_ask() {
   std::lock_guard lock{pending_->mutex_};
-  std::vector<std::uint64_t>& open = at_->second.open;
-  const auto found = std::lower_bound(open.begin(), open.end(), mark_.number);
-  if (found != open.end() && *found == mark_.number) open.erase(found);
+  erase_id(at_->second.open, mark_.number);
+  erase_id(at_->second.open_one_way, mark_.number);
   at_->second.in_flight -= in_flight_;
   if (in_flight_) at_->second.end_backoff();
   if (in_flight_ && std::exchange(at_->second.is_awaited, false))
@@ -81,7 +95,7 @@ void pending_ask::end_backoff() {
   at_->second.end_backoff();
 }
 
-void pending_ask::goes_to(std::size_t place, std::uint64_t number, tick now) {
+void pending_ask::goes_to(std::size_t place, std::uint64_t number, tick now, bool is_one_way) {
   std::lock_guard lock{pending_->mutex_};
   pending_asks_by_key::key_state& state = at_->second;
   // A request that is not refused in time counts as accepted, because its reply may depend on the
@@ -91,10 +105,11 @@ void pending_ask::goes_to(std::size_t place, std::uint64_t number, tick now) {
   if (!has_number()) {
     mark_.number = number;
     state.open.push_back(number);
+    if (is_one_way) state.open_one_way.push_back(number);
   }
   mark_.oldest = state.open.front();
-  const auto self = std::lower_bound(state.open.begin(), state.open.end(), mark_.number);
-  mark_.after = self == state.open.begin() ? 0 : self[-1];
+  mark_.after = id_before(state.open, mark_.number);
+  mark_.after_one_way = id_before(state.open_one_way, mark_.number);
   require(state.in_flight == 0 || state.at == place || !pending_->keeps_order,
           "a key's requests are at two nodes");
   state.broken = false;

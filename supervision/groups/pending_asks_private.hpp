@@ -32,6 +32,7 @@ class pending_asks_by_key {
     std::size_t at = 0;  ///< the destination of the requests in flight
     std::uint32_t in_flight = 0;
     std::vector<std::uint64_t> open;  ///< the ids that await a reply, ascending
+    std::vector<std::uint64_t> open_one_way;  ///< those of one-way messages
     bool broken = false;  ///< one has returned: the others must return or be answered first
     bool is_awaited = false;  ///< a message waits for the next reply
     std::uint32_t refusals = 0;  ///< since the last reply
@@ -101,7 +102,7 @@ class pending_ask {
   /// Whether the node of the last attempt was lost or unreachable.
   bool found_unreachable() const noexcept { return lost_ || refused_ == errc::unreachable; }
   /// Records that the request is sent to `place`. `number`: its id, used on the first attempt only.
-  void goes_to(std::size_t place, std::uint64_t number, tick now);
+  void goes_to(std::size_t place, std::uint64_t number, tick now, bool is_one_way = false);
   /// Records that the request has returned unanswered.
   void comes_back(request_stage stage, errc code);
   /// The group has taken the returned request. Until then it counts as in flight, or the group

@@ -121,6 +121,16 @@ TEST_CASE("a new incarnation accepts a request only if it knows the replies in f
   CHECK(c.is_in_sequence(after(7)));  // 7 may have expired in the mailbox
 }
 
+TEST_CASE("no request overtakes a one-way message that its node may still retry") {
+  dedup_table c;
+  REQUIRE(c.is_in_sequence(mark("beta", 1, 1)));
+  c.executed(mark("beta", 1, 1), outcome(1), true);
+  const call_mark third{.from = "beta", .number = 3, .oldest = 1, .after = 2, .after_one_way = 2};
+  CHECK_FALSE(c.is_in_sequence(third));
+  c.executed(mark("beta", 2, 1), outcome(2), true);
+  CHECK(c.is_in_sequence(third));
+}
+
 TEST_CASE("a change whose reply was too long to keep is reported as executed") {
   dedup_table c;
   c.executed(mark("beta", 1, 1), std::vector<std::byte>(140'000), true);

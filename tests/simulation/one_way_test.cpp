@@ -11,6 +11,7 @@ namespace {
 
 struct amount {
   int value = 0;
+  int changes = 0, lowerings = 0;
 };
 struct add {
   static constexpr std::string_view name = "one_way.add";
@@ -51,6 +52,8 @@ class counter : public durable<amount, add, pass_on, call_me, look> {
       auto working = pause(millis{a.takes_ms});
       co_await working;
     }
+    change().lowerings += a.replaces && a.value < state().value ? 1 : 0;
+    ++change().changes;
     change().value = a.replaces ? a.value : state().value + a.value;
     co_return done{};
   }
@@ -76,10 +79,10 @@ struct groups_by_node {
 };
 
 struct site : cluster_with<counters, groups_by_node> {
-  explicit site(const layout& nodes = {.hosts = 3})
-      : cluster_with(nodes, [this](children& top, std::size_t node) {
+  explicit site(const layout& nodes = {.hosts = 3}, const child_options& each = {})
+      : cluster_with(nodes, [this, each](children& top, std::size_t node) {
           counters& own = groups.at(node);
-          return own = top.keyed<counter>({.id = "counters", .role = "host"}, &own);
+          return own = top.keyed<counter>({.id = "counters", .role = "host", .child = each}, &own);
         }) {
     start();
   }
@@ -112,6 +115,23 @@ TEST_CASE("a send and the request behind it keep their order while their host is
   CHECK(s.count_with(2, 30) == 30);
   CHECK(s.count_with(1, 30, "sum ") == 30);
   CHECK(s.dead_letters() == 0);
+}
+
+TEST_CASE("a full mailbox neither reorders sends during a failover, nor counts an applied one") {
+  constexpr int keys = 6, rounds = 100;
+  site s{{.hosts = 3}, {.capacity = 2}};
+  for (int round = 1; round <= rounds; ++round, s.run.advance(40ms)) {
+    if (round == 10) s.run.stall(1, 1500ms);
+    for (int i = 0; i < keys; ++i) s.send(0, add{key_number(i), round, true, 10});
+  }
+  s.run.advance(10s);
+  std::uint64_t applied = 0;
+  for (int i = 0; i < keys; ++i) {
+    const amount found = s.ask(0, look{key_number(i)}).value();
+    CHECK(found.lowerings == 0);
+    applied += static_cast<std::uint64_t>(found.changes);
+  }
+  CHECK(applied + s.dead_letters() == keys * rounds);
 }
 
 TEST_CASE("a turn that runs again on another node does not repeat its request") {
