@@ -89,7 +89,7 @@ class [[nodiscard]] asked : private detail::waiting {
   auto make_awaiter() noexcept { return awaiter{this}; }
 
   /// Goes on with `f(coppice::result<reply>)` when the answer is there or the deadline has
-  /// passed, on the same actor: between its events, and also while one of its handlers is
+  /// passed, on the same actor: between its events, and while the handler that has asked is
   /// suspended. A throw in `f` is a crash. Unlike an awaited ask it does not hold the actor: other
   /// events are handled meanwhile. `f` must not be a coroutine.
   template <class F>

@@ -101,8 +101,12 @@ std::string in_quotes(std::string_view text) {
 }  // namespace
 
 void log(const cell& here, log_level level, std::string_view text,
-         std::span<const log_field> fields) noexcept {
-  if (level < log_level::off) here.home().watch->on_log(log_record{here, level, text, fields});
+         std::span<const log_field> fields, bool is_from_program) noexcept {
+  log_record record{here, level, text, fields};
+  // The library's actors use the public function too.
+  record.is_from_runtime =
+      !is_from_program || (is_library_type(record.type()) && !here.type().is_isolated);
+  if (level < log_level::off) here.home().watch->on_log(record);
 }
 
 std::string log_record::label() const { return current_label(cell_); }

@@ -81,6 +81,7 @@ class log_record {
   log_level level;
   std::string_view text;
   std::span<const log_field> fields;
+  bool is_from_runtime = true;  ///< not from the program, so a rate limit applies
 
   std::string path() const { return cell_.path(); }
   /// See label.hpp. Empty: the actor has none.
@@ -124,7 +125,7 @@ inline bool listens(const cell& here, log_level level) noexcept {
   return watch && watch->hears(static_cast<std::uint8_t>(level));
 }
 void log(const cell& here, log_level level, std::string_view text,
-         std::span<const log_field> fields) noexcept;
+         std::span<const log_field> fields, bool is_from_program = false) noexcept;
 
 }  // namespace detail
 
@@ -146,7 +147,7 @@ inline void log(const actor_base& from, log_level level, std::string_view text,
                 std::initializer_list<log_field> fields = {}) noexcept {
   const detail::cell& here = detail::cell_of::get(from);
   if (detail::listens(here, level)) [[unlikely]]
-    detail::log(here, level, text, {fields.begin(), fields.size()});
+    detail::log(here, level, text, {fields.begin(), fields.size()}, true);
 }
 /// Writes one record at the level `info`.
 inline void log(const actor_base& from, std::string_view text,

@@ -61,6 +61,13 @@ function(coppice_fast_debug_build target)
                               "$<$<AND:$<CONFIG:Debug>,$<COMPILE_LANGUAGE:CXX>>:${header}>")
   endforeach()
 
+  # With the option for modules that a scan adds, g++ ignores precompiled headers.
+  get_target_property(scans ${target} CXX_SCAN_FOR_MODULES)
+  get_target_property(modules ${target} CXX_MODULE_SETS)
+  if(scans MATCHES "NOTFOUND$" AND NOT modules)
+    set_target_properties(${target} PROPERTIES CXX_SCAN_FOR_MODULES OFF)
+  endif()
+
   coppice_fast_linker_option(option ${target})
   if(option)
     target_link_options(${target} PRIVATE $<$<CONFIG:Debug>:${option}>)

@@ -56,6 +56,20 @@ struct wire<shutdown, wire_kind::integer> : wire_value {
   static void shape(std::string& out, const enclosing*) { out += 'i'; }
 };
 
+template <>
+inline constexpr wire_kind kind_of_class<restart_option> = wire_kind::integer;
+template <>
+struct wire<restart_option, wire_kind::integer> : wire_value {
+  static std::byte* put(writer& w, std::byte* at, const restart_option& x) {
+    return wire<restart>::put(w, at, x.value);
+  }
+  static bool get(reader& r, restart_option& x) {
+    x.is_set = true;
+    return wire<restart>::get(r, x.value);
+  }
+  static void shape(std::string& out, const enclosing*) { out += 'i'; }
+};
+
 }  // namespace detail
 
 /// It is as it was asked to be.

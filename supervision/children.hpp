@@ -639,6 +639,7 @@ class children {
 template <class T, class E, class... As>
 dynamic_ref<E> children::dynamic(const dynamic_options& spec, As&&... fixed) {
   dynamic_options of = spec;
+  if (!of.child.restart.is_set) of.child.restart = restart::transient;
   if (detail::starts_temporary_child<E>) of.child.restart = restart::temporary;
   return detail_ref::make<dynamic_ref<E>>(
       add_dynamic<detail::dynamic_supervisor<T, E, std::decay_t<As>...>>(
@@ -650,6 +651,7 @@ dynamic_ref<E> children::dynamic(const dynamic_options& spec, const F& build) {
   if (detail::is_empty_function(build)) refuse_empty(spec.own.id);
   check_captures(spec.own.id, build);
   dynamic_options of = spec;
+  if (!of.child.restart.is_set) of.child.restart = restart::transient;
   of.child = detail::as_supervisor(std::move(of.child));
   using made = detail::dynamic_subtrees<E>;
   return detail_ref::make<dynamic_ref<E>>(

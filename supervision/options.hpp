@@ -15,6 +15,16 @@
 
 namespace coppice {
 
+/// A `restart` whose default depends on the kind of child.
+struct restart_option {
+  constexpr restart_option() noexcept = default;
+  constexpr restart_option(restart chosen) noexcept : value(chosen), is_set(true) {}
+  constexpr operator restart() const noexcept { return value; }
+
+  restart value = restart::permanent;
+  bool is_set = false;
+};
+
 /// How a supervisor runs one child, for `children::add`, `supervise`, `subtree` and `external`.
 ///
 ///     top.add<poller>({.id = "poller", .backoff = {}});
@@ -22,8 +32,9 @@ struct child_options {
   /// Names the child among its siblings and in paths. 1 to 64 bytes, without `/` or control
   /// characters.
   std::string id{};
-  /// After which exits the child is restarted.
-  coppice::restart restart = coppice::restart::permanent;
+  /// After which exits the child is restarted: by default `permanent`, or `transient` for a dynamic
+  /// child.
+  restart_option restart{};
   /// How long the child may take to stop before it is killed: up to 24 h, `brutal_kill` or
   /// `infinity`. For a supervisor, the builder makes it `infinity`.
   coppice::shutdown shutdown = std::chrono::seconds{5};

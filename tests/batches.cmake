@@ -42,7 +42,7 @@ endfunction()
 batch(actors executor lane metric_registry pool processors rate_limit result run_queue slab
       load_shedder slice search_budget timer_queue wheel codec_golden reader writer reentrant
       address ask mailbox metrics timer turn exit_order link watch event logging_page shape)
-batch(actors coroutine coroutines_page cycle failure probe ref weight delegate finished_caller
+batch(actors continuation coroutine coroutines_page cycle failure probe ref weight delegate finished_caller
       patterns_page relation_set reply_set starvation room reserve_ledger backlog early_wake
       fairness queue_claim many_actors overflow_advice wait_shelves guest_turns worker_limit
       clock_entries many_replies outside_callback)
@@ -63,8 +63,9 @@ batch(config digest formats golden keys ranges read reference rules secret store
 batch(config kafka mutation)
 
 batch(wire frame handle_table peer_session route session watch_table backlog golden lanes proxy_table
+      pem_file
       relations successor model handshake cause_kind messages_page)
-batch(wire certificates links poller tls)
+batch(wire certificates links listener poller tls)
 
 batch(cluster liveness liveness_doubt liveness_options liveness_questions liveness_simulation
       cluster_log group_hosts mode_overrides optional_peers permissions phi store_agreement
@@ -131,7 +132,7 @@ batch(simulation channel channel_loss group_client tcp_nodes background actor_mo
       ill_replicas false_alarm forwarder accessors connection_crashes outside memory_store
       testing_page)
 batch(simulation moving_work live_actors placement_stress queue_move keys_in_use paused_node one_way
-      relay)
+      relay every_node)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers uploader progress alarm_table

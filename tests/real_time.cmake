@@ -46,7 +46,7 @@ real_time_files(store client engine killed layout rewind serving store)
 real_time_files(supervision stuck)
 real_time_files(tcp loopback network tls tls_trust workers)
 real_time_files(trace node)
-real_time_files(wire certificates links poller tls)
+real_time_files(wire certificates links listener poller tls)
 
 set(threaded_clusters cluster.crowds_test command.store_test dashboard.nodes_test
                       queue.node_stop_test single.killed_test)

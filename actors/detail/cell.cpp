@@ -194,15 +194,11 @@ void cell::refused(node* x, lane::outcome why) noexcept {
     return;
   }
   std::string_view advice;
-  if (why == lane::outcome::full && has_elastic_mailbox() &&
-      (why = push_into_reserve(x, advice)) == lane::outcome::put)
-    return;
-  if ((why = push_beside_returned(x, why)) == lane::outcome::put) return;
-  if (admits_own_message(x, why)) return;
-  if (advice.empty()) advice = overflow_advice(*this, why);
+  why = push_beyond_capacity(x, why, advice);
+  if (why == lane::outcome::put) return;
   // Only its sender knows whether another node has applied it.
   if (is_one_way_request(*x))
-    return answer_failed(static_cast<request*>(x), errc::overloaded,
+    return answer_failed(static_cast<request*>(x), as_error(as_dead_letter(why)),
                          make_cause(std::string{advice}, path()));
   report_gap(*this, *x);
   home().dead(as_dead_letter(why), *x, this, advice);
@@ -298,6 +294,10 @@ lane::outcome cell::push_weighed(node* x) noexcept {
   if (weight && has_heavy_backlog()) report_backlog();
   if (weight && weight_.load(std::memory_order_relaxed) >= backlog_kib_under_pressure &&
       is_refused_for_memory(home(), *x))
+    return lane::outcome::heavy;
+  // A channel counts its events itself, because its members share them.
+  if (weight && is_one_way(*x) && !is_lazy(*x) &&
+      home().reserve->lacks_memory(weight_.load(std::memory_order_relaxed), weight))
     return lane::outcome::heavy;
   if (weight && !put_on(weight)) return lane::outcome::heavy;
   auto outcome = push_light(x);

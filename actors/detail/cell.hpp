@@ -107,6 +107,7 @@ struct turn {
   turn* previous = nullptr;
   turn_kind kind = turn_kind::event;
   bool is_late = false;  ///< it began after the actor was told to stop
+  std::uint32_t last_earlier_ask = 0;  ///< the cell's `seq` when it began
   std::uint32_t open = 1;  ///< the length of the cell's list; valid only in its first turn
   running_message message;  ///< empty: it is the envelope
   tick deadline = 0;  ///< see `slice_mark`
@@ -135,6 +136,7 @@ struct waiting {
   tick until = 0;  ///< zero: no deadline; only for what the runtime itself completes
   std::uint32_t seq = 0;  ///< zero: a pause, nobody answers
   bool complete = false;
+  bool is_then = false;  ///< it is a `continuation`
   bool for_delivery = false;  ///< as in the request whose reply it awaits
   request* answer = nullptr;  ///< owned; null after the deadline
   frame* waiter = nullptr;
@@ -261,6 +263,11 @@ class cell {
   std::uint32_t waiting_messages() const noexcept;
   /// Whether one-way messages beyond `capacity` may use the mailbox reserve.
   bool has_elastic_mailbox() const noexcept;
+  /// It counts as a backlog, so this actor takes it before its sender makes the next one.
+  void expect_large_reply() noexcept;
+  /// For a one-way message that `push` has refused with `why`. Sets `advice` if the mailbox stays
+  /// full.
+  lane::outcome push_beyond_capacity(node* x, lane::outcome why, std::string_view& advice) noexcept;
   /// The mailbox is at least a quarter full, in messages or in bytes. A momentary figure.
   bool has_backlog() const noexcept { return depth() >= backlog_depth() || has_heavy_backlog(); }
   queue_claim& claim() noexcept { return claim_; }
@@ -687,6 +694,8 @@ class cell {
   void resume_traced_turn(turn& t);
   [[gnu::always_inline]] inline void run_frames(turn& t);
   void run_continuation(waiting& w);
+  bool waits_for_turn(const waiting& continuation) const noexcept;
+  void run_delayed_continuations();
   void end_turn(turn& t) noexcept;
   void crash(exit_reason why, const event_type* in_hand = nullptr,
              bool is_in_delivery = false) noexcept;

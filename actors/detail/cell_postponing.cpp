@@ -30,6 +30,7 @@ void discard_postponed(const cell& here, node* x) noexcept {
 void refuse_postponed(const cell& here, node* x, bool is_memory_low) noexcept {
   if (!has_caller(*x)) {
     here.home().dead(dead_letter_reason::overflow, *x, &here, postponed_overflow_advice);
+    if (here.has_elastic_mailbox()) here.home().reserve->note_loss(here, postponed_overflow_advice);
     return destroy(x);
   }
   cause_ptr why = is_memory_low ? cause_of_kind(cause_kind::low_memory, memory_refusal, here.path())
@@ -118,7 +119,7 @@ void cell::add_postponed(node* x) {
   const auto fits_beyond_limits = [&] {
     return is_one_way(*x) &&
            ((has_elastic_mailbox() && !is_heavy(all.kib()) &&
-             extras_->postponed_reserve->admits(*home().reserve, *x)) ||
+             extras_->postponed_reserve->admits(*this, *x)) ||
             (all.counted_since_credit() < capacity_ && !is_heavy(all.kib_since_credit())));
   };
   if (!is_paced(*x) && (is_memory_low || is_full())) {

@@ -4,6 +4,8 @@
 // set.
 #include <coppice/actors/detail/cell_private.hpp>
 
+#include <coppice/actors/detail/overflow_advice_private.hpp>
+
 #include <algorithm>
 #include <mutex>
 
@@ -12,6 +14,18 @@ namespace coppice::detail {
 /// A program cannot choose the capacity of a group's or a guard's own mailbox.
 bool cell::has_elastic_mailbox() const noexcept {
   return policy_ == overflow::reject && (capacity_ == cell_options{}.capacity || type_->forwards);
+}
+
+lane::outcome cell::push_beyond_capacity(node* x, lane::outcome why,
+                                         std::string_view& advice) noexcept {
+  using enum lane::outcome;
+  if (why == full && has_elastic_mailbox()) why = push_into_reserve(x, advice);
+  if (why != put) why = push_beside_returned(x, why);
+  if (why == put || admits_own_message(x, why)) return put;
+  if (why != full && why != heavy) return why;
+  if (advice.empty()) advice = overflow_advice(*this, why);
+  if (has_elastic_mailbox()) home().reserve->note_loss(*this, advice);
+  return why;
 }
 
 lane::outcome cell::push_into_reserve(node* x, std::string_view& advice) noexcept {
@@ -28,7 +42,10 @@ lane::outcome cell::push_into_reserve(node* x, std::string_view& advice) noexcep
     outcome = lane_.push(x, true, capacity_);
     if (outcome == full) {
       outcome = lane_.push_unlimited(x);
-      if (outcome == put || outcome == wake) reserve.ledger_.add(this, bytes, now());
+      if (outcome == put || outcome == wake) {
+        reserve.open(this, *this);
+        reserve.ledger_.add(this, bytes);
+      }
     }
   }
   lock.unlock();
@@ -55,7 +72,7 @@ void cell::settle_reserve() noexcept {
   if (!(marks_.load(std::memory_order_relaxed) & uses_reserve)) return;
   mailbox_reserve& reserve = *home().reserve;
   const std::lock_guard lock{reserve.mutex_};
-  if (lane_.is_saturated() || reserve.ledger_.settle(this, depth(), capacity_, now())) return;
+  if (lane_.is_saturated() || reserve.ledger_.settle(this, depth(), capacity_)) return;
   marks_.fetch_and(static_cast<std::uint8_t>(~uses_reserve), std::memory_order_relaxed);
 }
 

@@ -39,6 +39,7 @@ void move_wait(waiting& from, waiting& to) noexcept {
   to.here = from.here;
   to.until = from.until;
   to.seq = from.seq;
+  to.is_then = true;
   to.for_delivery = from.for_delivery;
   to.next = from.next;
   to.previous = from.previous;
@@ -70,8 +71,12 @@ void answer(request* x) noexcept {
     return;
   }
   cell* asker = x->asker();
+  if (x->has_large_reply && asker) [[unlikely]]
+    asker->expect_large_reply();
   if (!asker || !asker->push_system(x)) destroy(x);
 }
+
+void cell::expect_large_reply() noexcept { report_backlog(); }
 
 bool answer_sink::takes_back(request*, errc, const cause_ptr&) noexcept { return false; }
 bool answer_sink::sends_again(const request&) const noexcept { return false; }
@@ -149,6 +154,7 @@ turn& cell::add_turn(frame* root, turn_kind kind) {
   t->here = this;
   t->root = t->leaf = t->ready = root;
   t->kind = kind;
+  t->last_earlier_ask = seq_;
   link_turn(*t, turns_);
   root->in = t;
   return *t;
@@ -212,6 +218,8 @@ inline void cell::run_frames(turn& t) {
     if (t.finish) t.finish(t);
     const turn_kind kind = t.kind;
     end_turn(t);
+    if (extras_ && !extras_->delayed_continuations.empty()) [[unlikely]]
+      run_delayed_continuations();
     if (kind == turn_kind::started) start_completed();
     if (kind == turn_kind::stopping) finish_incarnation(more().stop_reason);
     else if (stop_wanted_) stop_if_idle();
@@ -235,7 +243,10 @@ struct lost_continuation {};
 
 /// Destroys all turns, innermost frames first; their envelopes are settled with the object.
 void cell::leave_turns() noexcept {
-  if (extras_) extras_->waits.clear(waiting_);
+  if (extras_) {
+    extras_->waits.clear(waiting_);
+    extras_->delayed_continuations.clear();
+  }
   while (waiting_) {
     waiting* w = waiting_;
     w->forget();
@@ -428,6 +439,10 @@ void cell::complete(waiting& w) {
     w.until = 0;
     return drop_answer(w);
   }
+  if (w.is_then && turns_ && waits_for_turn(w)) [[unlikely]] {
+    w.until = 0;
+    return more().delayed_continuations.push_back(w.seq);
+  }
   if (extras_ && extras_->owned) extras_->owned->spawning_message = ownership::no_message;
   w.forget();
   w.complete = true;
@@ -439,6 +454,26 @@ void cell::complete(waiting& w) {
     resume_turn(t);
   } else if (w.resume) {
     run_continuation(w);
+  }
+}
+
+/// A handler that is not interleaved expects no change of its actor while it is suspended, except
+/// by its own continuations. A durable actor's persister has the rule for its state.
+bool cell::waits_for_turn(const waiting& continuation) const noexcept {
+  if (!is_of_application_ || is_durable()) return false;
+  const turn* oldest = turns_;
+  while (oldest->next) oldest = oldest->next;
+  return oldest->kind == turn_kind::event && oldest->envelope &&
+         !(type_->is_interleaved && type_->is_interleaved(oldest->envelope->type->event)) &&
+         static_cast<std::int32_t>(continuation.seq - oldest->last_earlier_ask) <= 0;
+}
+
+[[gnu::noinline]] void cell::run_delayed_continuations() {
+  for (const std::uint32_t seq : std::exchange(extras_->delayed_continuations, {})) {
+    waiting* const w = closing_ ? nullptr : find_wait(seq);
+    if (!w) continue;
+    if (this_worker.mark) this_worker.mark->next_signal();
+    complete(*w);
   }
 }
 

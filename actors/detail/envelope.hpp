@@ -173,6 +173,7 @@ struct event_node : traced_node, pool_allocated {
             .event = &event_type_of<E>,
             .kind = node_kind::event,
             .weight = can_weigh<E>() ? &kept : nullptr,
+            .copy = copier(),
             .sent_on = itself,
             .bytes = &bytes,
             .held = held};
@@ -220,7 +221,6 @@ struct call_mark {
   std::uint64_t number = 0;  ///< rises with each of its calls, over its restarts too; 0: none
   std::uint64_t oldest = 0;  ///< for the same key: no answer to an older one is waited for
   std::uint64_t after = 0;  ///< for the same key: the one before it that has no answer; 0: none
-  std::uint64_t after_one_way = 0;  ///< likewise, among the one-way messages
   // Of a queue's delivery, which may come again after its node was lost:
   std::string_view lane{};  ///< whose it is; empty: it is none
   std::uint64_t event = 0;  ///< for the same key it rises with each event
@@ -229,11 +229,12 @@ struct call_mark {
   std::shared_ptr<const original_message> original{};  ///< null: this build knows all its fields
   bool repeated = false;  ///< another node may still hold a copy of this call
   bool was_held = false;  ///< it has waited in its sender's group
+  bool follows_one_way = false;  ///< an earlier one-way message for the key has no answer
 
   bool is_sent_on() const noexcept { return number != 0; }  ///< by a group
   /// What stays with the message when a group or a guard passes it on.
   call_mark passed_on() const noexcept {
-    return {{}, 0, 0, 0, 0, lane, event, {}, delivery, original};
+    return {{}, 0, 0, 0, lane, event, {}, delivery, original};
   }
 };
 
@@ -346,6 +347,7 @@ struct request : traced_node {
   request_stage stage = request_stage::waiting;
   bool remote : 1 = false;  ///< an actor of another node asks
   bool delegated : 1 = false;
+  bool has_large_reply : 1 = false;
   bool one_way : 1 = false;  ///< it is a `one_way_request`
   /// It is a queue's delivery, or the handler of one has sent it from this node.
   bool for_delivery : 1 = false;
@@ -396,6 +398,8 @@ inline void mark_forwarded(node& x, bool was_held) noexcept {
   x.type = was_held && forwarded->held ? forwarded->held : forwarded;
 }
 
+inline constexpr std::size_t large_reply_bytes = std::size_t{256} * 1'024;
+
 template <class E>
 struct request_node : request, pool_allocated {
   using reply_type = typename E::reply;
@@ -415,6 +419,7 @@ struct request_node : request, pool_allocated {
     value.~E();
     type = &as_reply;
     ::new (&reply) reply_type(std::move(r));
+    if constexpr (can_weigh<reply_type>()) has_large_reply = held_by(reply) >= large_reply_bytes;
   }
   void fail(const error& e) noexcept {
     note_error(e);

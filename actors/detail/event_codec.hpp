@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/codec/codec.hpp>
+#include <coppice/actors/codec/schema.hpp>
 #include <coppice/actors/detail/envelope.hpp>
 
 /// How the envelopes of an event that has a name cross to another node and come back.
@@ -19,6 +19,8 @@ struct wire_type {
   bool (*decode_reply)(request* x, reader& from);  ///< makes the request its own answer
   const cause_ptr& (*failure)(const request* x);  ///< of a request that has become a failed answer
   shape_writer write_shape, write_reply_shape;  ///< for `readable_shape`
+  const schema& (*fields)();
+  const schema& (*reply_fields)();  ///< null for an event that is no request
 };
 
 template <class E>
@@ -71,7 +73,10 @@ template <class E>
 constexpr wire_type describe_wire() {
   wire_type t{};
   t.shape = &shape_of<E>;
-  if constexpr (encodable<E>) t.write_shape = &wire<E>::shape;
+  if constexpr (encodable<E>) {
+    t.write_shape = &wire<E>::shape;
+    t.fields = &field_schema_of<E>;
+  }
   t.encode = &event_codec<E>::encode;
   t.decode_event = &event_codec<E>::decode_event;
   if constexpr (request_event<E>) {
@@ -80,8 +85,10 @@ constexpr wire_type describe_wire() {
     t.decode_reply = &request_codec<E>::decode_reply;
     t.failure = &request_codec<E>::failure;
     t.reply_shape = &shape_of<typename E::reply>;
-    if constexpr (encodable<typename E::reply>)
+    if constexpr (encodable<typename E::reply>) {
       t.write_reply_shape = &wire<typename E::reply>::shape;
+      t.reply_fields = &field_schema_of<typename E::reply>;
+    }
   }
   return t;
 }

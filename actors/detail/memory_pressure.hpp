@@ -18,7 +18,7 @@ enum class memory_pressure : std::uint8_t {
   critical  ///< new requests are refused
 };
 
-/// Under critical pressure, a backlog of this size accepts no further large request.
+/// Under critical pressure, a backlog of this size accepts no further large message.
 inline constexpr std::uint32_t backlog_kib_under_pressure = 1'024;
 
 /// Its cause needs `cause_kind::low_memory`.

@@ -14,9 +14,9 @@ std::string_view overflow_advice(const cell& to, lane::outcome why) noexcept {
            "let the senders await `room` before they have sent 10,000 messages or "
            "actors.mailbox_bytes in all, and check its link";
   if (why == lane::outcome::heavy)
-    return "the mailbox is full: its `mailbox_bytes` limit is reached; let the sender await `room` "
-           "between batches, or raise the limit in the actor's spec, or for all actors in "
-           "system_options or as actors.mailbox_bytes in the cluster file";
+    return "the mailbox is full: its `mailbox_bytes` limit or the node's memory limit is reached; "
+           "let the sender await `room` between batches, or raise the limit in the actor's spec, "
+           "or for all actors in system_options or as actors.mailbox_bytes in the cluster file";
   if (to.depth() > to.capacity_ && to.has_elastic_mailbox() && to.home().reserve->limit() > 0)
     return "the mailbox is full: a burst of one-way messages has exceeded its `capacity`, and must "
            "be handled first; let the senders of that burst await `room` between batches";

@@ -17,11 +17,6 @@ inline constexpr std::string_view quarantine_overflow_advice =
     "the mailbox is full of messages that wait for the end of a quarantine; fix the crash that "
     "caused it, and let the sender await `room` meanwhile";
 
-inline constexpr std::string_view lasting_overload_advice =
-    "the mailbox is full: it has been over its `capacity` for 5 s, so it takes nothing more from "
-    "the "
-    "mailbox reserve; let the senders await `room` or replies, or spread the work over a group";
-
 inline constexpr std::string_view used_up_reserve_advice =
     "the mailbox is full: its `capacity` is reached, and the mailbox reserve is used up; let the "
     "senders await `room` or replies, or raise `mailbox_reserve_bytes` in system_options or under "

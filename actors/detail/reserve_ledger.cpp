@@ -2,65 +2,72 @@
 #include <coppice/actors/detail/reserve_ledger_private.hpp>
 
 #include <algorithm>
+#include <tuple>
 
 namespace coppice::detail {
 
 std::size_t reserve_ledger::messages(list_id list) const noexcept {
   const auto found = accounts_.find(list);
-  return found == accounts_.end() ? 0 : found->second.messages;
+  return found == accounts_.end() ? 0 : found->second.sum.messages;
 }
 
-reserve_ledger::verdict reserve_ledger::judge(list_id list, std::size_t bytes,
-                                              tick now) const noexcept {
+const reserve_ledger::backlog* reserve_ledger::oldest() const noexcept {
+  const auto found = std::ranges::min_element(accounts_, {}, [](const auto& each) {
+    return std::tie(each.second.of.since, each.second.of.owner);
+  });
+  return found == accounts_.end() ? nullptr : &found->second.of;
+}
+
+/// A list may hold a multiple of what is free, as in "Dynamic queue length thresholds for
+/// shared-memory packet switches" (Choudhury and Hahne 1998). One list thus gets up to 15/16.
+bool reserve_ledger::admits(list_id list, std::size_t bytes) const noexcept {
+  constexpr std::uint64_t multiple = 15;
   const auto found = accounts_.find(list);
-  if (found != accounts_.end() && now - found->second.over_since >= max_burst_ms)
-    return verdict::lasting_overload;
-  return used_ + bytes > limit_ ? verdict::used_up : verdict::admitted;
+  const std::uint64_t own = found == accounts_.end() ? 0 : found->second.sum.bytes;
+  return used_ + bytes <= limit_ && own / multiple <= limit_ - used_ - bytes;
 }
 
-void reserve_ledger::add(list_id list, std::size_t bytes, tick now) {
+void reserve_ledger::add(list_id list, std::size_t bytes) {
   constexpr std::size_t messages_per_batch = 64;
-  auto found = accounts_.find(list);
-  if (found == accounts_.end()) found = accounts_.emplace(list, account{now}).first;
-  account& own = found->second;
+  account& own = accounts_.at(list);
   if (own.batches.empty() || own.batches.back().messages == messages_per_batch)
     own.batches.emplace_back();
-  ++own.batches.back().messages;
-  own.batches.back().bytes += bytes;
-  ++own.messages;
+  for (batch* const each : {&own.batches.back(), &own.sum}) {
+    ++each->messages;
+    each->bytes += bytes;
+  }
   used_ += bytes;
   peak_ = std::max(peak_, used_);
 }
 
-bool reserve_ledger::settle(list_id list, std::size_t size, std::size_t capacity,
-                            tick now) noexcept {
+bool reserve_ledger::settle(list_id list, std::size_t size, std::size_t capacity) noexcept {
   const auto found = accounts_.find(list);
   if (found == accounts_.end()) return false;
   account& own = found->second;
   const std::size_t excess = size - std::min(size, capacity);
-  while (own.messages > excess) {
+  while (own.sum.messages > excess) {
     batch& oldest = own.batches.front();
-    const std::size_t count = std::min(oldest.messages, own.messages - excess);
+    const std::size_t count = std::min(oldest.messages, own.sum.messages - excess);
     const std::uint64_t bytes = oldest.bytes * count / oldest.messages;
     used_ -= bytes;
-    oldest.bytes -= bytes;
-    own.messages -= count;
-    oldest.messages -= count;
+    for (batch* const each : {&oldest, &own.sum}) {
+      each->messages -= count;
+      each->bytes -= bytes;
+    }
     if (oldest.messages == 0) own.batches.pop_front();
   }
-  const bool is_overloaded = now - own.over_since >= max_burst_ms && size >= capacity / 4;
-  if (excess > 0 || is_overloaded) return true;
-  accounts_.erase(found);
-  return false;
+  if (excess == 0) accounts_.erase(found);
+  return excess > 0;
 }
 
 void reserve_ledger::transfer(list_id from, list_id to) {
   const auto moved = accounts_.extract(from);
   if (moved.empty()) return;
   const account& old = moved.mapped();
-  account& own = accounts_.try_emplace(to, account{old.over_since}).first->second;
+  account& own = accounts_.try_emplace(to, account{old.of}).first->second;
   own.batches.insert(own.batches.begin(), old.batches.begin(), old.batches.end());
-  own.messages += old.messages;
+  own.sum.messages += old.sum.messages;
+  own.sum.bytes += old.sum.bytes;
 }
 
 }  // namespace coppice::detail

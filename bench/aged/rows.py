@@ -16,7 +16,7 @@ import appends
 import jobs
 import pgbench
 from aged_stores import DAY, FileStore, Keys, PostgresqlStore, Store
-from cluster import DEADLINE, eventually, request, require
+from cluster import admin_request, DEADLINE, eventually, request, require
 from deployment import Deployment, Latency, Throughput, deployed
 
 RELEASE_INTERVAL = 300  # seconds between two sweeps of release 0.5
@@ -206,7 +206,7 @@ class Rows:
                 service.create_actors("touch", actors)
             with self.serve(database, "--index") as service:
                 def has_ended() -> bool:
-                    return request(service.entry.admin_port, "POST", "/api/state/list",
+                    return admin_request(service.entry.admin_port, "/api/state/list",
                                    '{"group": "devices/by-value", "limit": "1"}')[0] == 200
 
                 eventually(lambda: require(service.first_row("n/", "n0"), "the index has no row"))

@@ -45,7 +45,8 @@ on_three_nodes() {  # on_three_nodes PATH: prints its URL on each node
 open_hall auction || fail "the nodes have not come up"
 echo "1. Three nodes run examples/auction, each with the whole API."
 # With failover, the cluster is in a private network, which no browser reaches.
-[ "${COPPICE_SERVERS:-}" = failover ] || echo "   Dashboard: http://127.0.0.1:${ports[8100]}/"
+[ "${COPPICE_SERVERS:-}" = failover ] ||
+  echo "   Dashboard: http://127.0.0.1:${ports[8100]}/#token=$(<auction.token)"
 run web /auctions -d '{"id":"vase","title":"A vase","ends":"2999-01-01T00:00:00Z"}'
 
 # All nodes share this machine's cores, so further nodes cannot cure a lack of CPU time. A machine

@@ -33,7 +33,7 @@ void buffer_budget::set_limits(std::uint64_t limit, std::uint64_t used) {
   limit_ = limit;
   const std::uint64_t others = used - std::min<std::uint64_t>(used, held_);
   const auto room = [&](std::uint64_t node_percent, std::uint64_t own_percent) -> std::size_t {
-    if (limit == 0) return byte_quota::unlimited;
+    if (limit == 0) return unlimited;
     const std::uint64_t target = limit / 100 * node_percent;
     return std::clamp(target - std::min(target, others), limit / 16,
                       std::max(limit / 16, limit / 100 * own_percent));
@@ -42,7 +42,6 @@ void buffer_budget::set_limits(std::uint64_t limit, std::uint64_t used) {
   exhausted_from_ = room(85, 60);
   maximum_ = room(90, 50);
   maximum_with_readers_ = room(90, 75);
-  receive_buffers_->limit(limit == 0 ? byte_quota::unlimited : limit / 8);
 }
 
 void buffer_budget::on_reading(std::uint64_t limit, std::uint64_t used) {
@@ -80,7 +79,7 @@ std::size_t buffer_budget::largest_bytes() {
   const std::lock_guard lock{mutex_};
   std::size_t units = 0;
   for (const pace of : {pace::moving, pace::unmeasured, pace::unknown}) {
-    const auto behind = holders_.lower_bound({of, byte_quota::unlimited, 0});
+    const auto behind = holders_.lower_bound({of, unlimited, 0});
     if (behind != holders_.begin()) units = std::max(units, std::get<1>(std::prev(behind)->first));
   }
   return units * unit_bytes;

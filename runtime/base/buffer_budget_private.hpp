@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/base/byte_quota_private.hpp>
 #include <coppice/runtime/base/peer_progress_private.hpp>
 
 #include <array>
@@ -39,6 +38,7 @@ class buffer_holder {
 /// above the *maximum* are the other holders released.
 class buffer_budget {
  public:
+  static constexpr std::size_t unlimited = std::numeric_limits<std::size_t>::max();
   /// Holders are counted in whole units, so that small buffers need no lock.
   static constexpr std::size_t unit_bytes = 4'096;
 
@@ -99,8 +99,6 @@ class buffer_budget {
   std::uint64_t limit_bytes() const noexcept { return limit_; }
   std::size_t held_bytes() const noexcept { return held_; }
   std::size_t allowed_bytes() const noexcept { return allowed_; }
-  /// For the growth of the kernel's receive buffers, which cannot be released.
-  const std::shared_ptr<byte_quota>& receive_buffers() const noexcept { return receive_buffers_; }
 
  private:
   /// The pace, the units, and a number that falls with each change. Among equals, the last one has
@@ -118,12 +116,10 @@ class buffer_budget {
   void measure_again(std::size_t uncounted_bytes);
   void release_for(std::size_t further_bytes);
 
-  std::atomic<std::size_t> held_{0}, allowed_{byte_quota::unlimited};
-  std::atomic<std::size_t> maximum_{byte_quota::unlimited}, exhausted_from_{byte_quota::unlimited};
-  std::atomic<std::size_t> maximum_with_readers_{byte_quota::unlimited};
+  std::atomic<std::size_t> held_{0}, allowed_{unlimited};
+  std::atomic<std::size_t> maximum_{unlimited}, exhausted_from_{unlimited};
+  std::atomic<std::size_t> maximum_with_readers_{unlimited};
   std::array<std::atomic<std::size_t>, 4> by_pace_{};
-  const std::shared_ptr<byte_quota> receive_buffers_ =
-      std::make_shared<byte_quota>(byte_quota::unlimited);
   std::atomic<std::uint64_t> limit_{0};
   std::mutex meter_mutex_;
   meter meter_;

@@ -38,13 +38,6 @@ inline bool initialise() {
 inline easy make_easy() { return easy{initialise() ? curl_easy_init() : nullptr}; }
 inline multi make_multi() { return multi{initialise() ? curl_multi_init() : nullptr}; }
 
-/// For `CURLOPT_SHARE`: connections apart from the multi handle's. Null on failure.
-inline std::shared_ptr<CURLSH> make_connection_pool() {
-  std::shared_ptr<CURLSH> pool{curl_share_init(), deleter<&curl_share_cleanup>{}};
-  curl_share_setopt(pool.get(), CURLSHOPT_SHARE, CURL_LOCK_DATA_CONNECT);
-  return pool;
-}
-
 /// Returns false, and leaves the list unchanged, if there is no memory.
 inline bool append(header_list& to, const std::string& line) {
   curl_slist* const head = curl_slist_append(to.get(), line.c_str());
@@ -112,11 +105,16 @@ inline void trust_system(CURL* handle) {
 
 /// Allows only HTTP and HTTPS, uses no signals, and never waits for a hung DNS lookup when a
 /// transfer ends. Sets all options, and returns the first failure.
+///
+/// It selects HTTP/1.1. A server that renews an HTTP/2 connection refuses the requests that cross
+/// its GOAWAY (RFC 9113, 8.7), and libcurl does not tell those from ones that may have run.
 inline CURLcode set_client_options(CURL* handle, const char* user_agent) {
-  for (const CURLcode code : {curl_easy_setopt(handle, CURLOPT_PROTOCOLS_STR, "http,https"),
-                              curl_easy_setopt(handle, CURLOPT_USERAGENT, user_agent),
-                              curl_easy_setopt(handle, CURLOPT_NOSIGNAL, 1L),
-                              curl_easy_setopt(handle, CURLOPT_QUICK_EXIT, 1L)})
+  for (const CURLcode code :
+       {curl_easy_setopt(handle, CURLOPT_PROTOCOLS_STR, "http,https"),
+        curl_easy_setopt(handle, CURLOPT_USERAGENT, user_agent),
+        curl_easy_setopt(handle, CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1}),
+        curl_easy_setopt(handle, CURLOPT_NOSIGNAL, 1L),
+        curl_easy_setopt(handle, CURLOPT_QUICK_EXIT, 1L)})
     if (code != CURLE_OK) return code;
   return CURLE_OK;
 }
@@ -138,17 +136,6 @@ inline long response_status(CURL* handle) {
   long status = 0;
   curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
   return status;
-}
-
-/// An HTTP/2 server may send its whole response before it has read the request, and then end the
-/// stream (RFC 9113, 8.1). libcurl 7.88 reports an error although it has delivered that response.
-inline bool is_early_response(CURL* handle, CURLcode outcome) {
-  if (outcome != CURLE_HTTP2_STREAM && outcome != CURLE_PARTIAL_FILE) return false;
-  curl_off_t announced = -1, received = 0;
-  curl_easy_getinfo(handle, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &announced);
-  curl_easy_getinfo(handle, CURLINFO_SIZE_DOWNLOAD_T, &received);
-  const long status = response_status(handle);
-  return status == 204 || (status >= 200 && received == announced);
 }
 
 }  // namespace coppice::libcurl

@@ -2,7 +2,6 @@
 #include <coppice/runtime/cluster/channel_member_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/actors/detail/overflow_advice_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/runtime/cluster/missed_events.hpp>
 
@@ -107,6 +106,10 @@ lazy_node_type channel_member::record_for(const event_type& event) noexcept {
   const auto weight = [](const node* x) noexcept {
     return in_kib(waiting_event::of(x).event->bytes);
   };
+  // The reserve frees this much for each member, so a shared event counts in full.
+  const auto bytes = [](const node* x) noexcept {
+    return sizeof(waiting_event) + waiting_event::of(x).event->bytes;
+  };
   const auto hash = [](const node* x) {
     return waiting_event::of(x).member->channel_->type.hash(waiting_event::of(x).value);
   };
@@ -116,7 +119,8 @@ lazy_node_type channel_member::record_for(const event_type& event) noexcept {
            .weight = weight,
            .hash = hash,
            .fingerprint = lazy_node_type::mark,
-           .on_dead_letter = &waiting_event::note_loss},
+           .on_dead_letter = &waiting_event::note_loss,
+           .bytes = bytes},
           &waiting_event::open};
 }
 
@@ -163,12 +167,14 @@ void channel_member::push(waiting_event* x) noexcept {
     advice = channel_memory_advice;
   } else if (notices_ >= max_notices) {
     advice = channel_notices_advice;
-  } else if (const lane::outcome outcome = actor_->push(x); outcome != lane::outcome::put) {
-    why = as_dead_letter(outcome);
-    advice = overflow_advice(*actor_, outcome);
   } else {
-    if (wants_notices_) is_notice_last_ = false;
-    return;
+    lane::outcome outcome = actor_->push(x);
+    if (outcome != lane::outcome::put) outcome = actor_->push_beyond_capacity(x, outcome, advice);
+    if (outcome == lane::outcome::put) {
+      if (wants_notices_) is_notice_last_ = false;
+      return;
+    }
+    why = as_dead_letter(outcome);
   }
   if (wants_notices_) lock.unlock();
   actor_->home().dead(why, *x, actor_.get(), advice);

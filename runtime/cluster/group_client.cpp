@@ -2,12 +2,11 @@
 #include <coppice/runtime/cluster/group_client_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
-#include <coppice/actors/detail/wait_budget.hpp>
 #include <coppice/runtime/cluster/stop_sequence_private.hpp>
 #include <coppice/supervision/children.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/host_wait_private.hpp>
 
 #include <algorithm>
 #include <deque>
@@ -56,11 +55,12 @@ void take_for_routing(node& x, cell& here) {
 void refuse_unrouted(node* x, const cell& here, const error& why) {
   if (x->type->kind == node_kind::request)
     return answer_failed(static_cast<request*>(x), why.code(), why.why());
-  here.home().dead(why.code() == errc::overloaded      ? dead_letter_reason::overflow
-                   : why.code() == errc::unknown_event ? dead_letter_reason::unknown_event
-                                                       : dead_letter_reason::unreachable,
-                   *x, &here, why.code() == errc::overloaded ? why.message() : "");
-  destroy(x);
+  using enum dead_letter_reason;
+  discard(x,
+          why.code() == errc::unknown_event ? unknown_event
+          : why.code() == errc::stopped     ? stopped
+                                            : unreachable,
+          here);
 }
 
 /// The type of a supervisor `T` that gives all messages but its own to `T::take`.
@@ -127,18 +127,16 @@ class group_client final : public supervisor {
       refuse_unrouted(x, *cell_, *refusal_);
     } else if (held_.empty() && found_.router) {
       found_.router->send(x);
-    } else if (!budget_.fits(weight_of(*x)) ||
-               (held_.size() >= max_held && !held_reserve_.admits(*cell_->home().reserve, *x))) {
+    } else if (!has_caller(*x)) {
+      if (auto weight = room_.add(x)) held_.push_back({x, std::move(*weight)});
+    } else if (!room_.bytes.fits(weight_of(*x)) ||
+               held_.size() - room_.size() >= host_wait::capacity) {
       refuse_unrouted(
           x, *cell_,
-          error{errc::overloaded, "too many messages wait for the group: " + why_held(), target_});
+          error{errc::overloaded, "too many requests wait for the group: " + why_held(), target_});
     } else {
-      // A request fails just before its deadline, so that the caller learns the reason.
-      const tick due = x->type->kind == node_kind::request
-                           ? static_cast<request*>(x)->until - reason_margin_ms
-                           : cell_->now() + one_way_wait_ms;
-      held_.push_back({x, due, budget_.take(weight_of(*x))});
-      wake_by(due);
+      held_.push_back({x, room_.bytes.take(weight_of(*x))});
+      wake_by(due_of(*x));
     }
     return dispatch_result::kept;
   }
@@ -146,15 +144,17 @@ class group_client final : public supervisor {
  private:
   struct held {
     node* message;
-    tick due;
     wait_budget::share weight;
   };
   struct poll : waiting {
     group_client* owner = nullptr;
   };
-  static constexpr std::size_t max_held = 10'000;
-  static constexpr tick one_way_wait_ms = 10'000, poll_ms = 100;
-  static constexpr tick reason_margin_ms = 50;
+
+  /// A request fails just before its deadline, so that the caller learns the reason.
+  static tick due_of(const node& x) noexcept {
+    constexpr tick reason_margin_ms = 50;
+    return static_cast<const request&>(x).until - reason_margin_ms;
+  }
 
   /// A singleton's id determines its node, so the router has the group's.
   std::string router_id() const { return target_.substr(target_.rfind('/') + 1); }
@@ -227,22 +227,24 @@ class group_client final : public supervisor {
 
   void serve() {
     for (held& x : std::exchange(held_, {})) {
+      const bool is_request = has_caller(*x.message);
       if (refusal_) {
         refuse_unrouted(x.message, *cell_, *refusal_);
       } else if (found_.router) {
         found_.router->send(x.message);
-      } else if (x.due <= cell_->now()) {
+      } else if (is_request && due_of(*x.message) <= cell_->now()) {
         refuse_unrouted(x.message, *cell_, error{errc::expired, why_held(), target_});
       } else {
-        wake_by(x.due);
+        if (is_request) wake_by(due_of(*x.message));
         held_.push_back(std::move(x));
+        continue;
       }
+      if (!is_request) room_.remove();
     }
-    held_reserve_.settle(held_.size(), max_held);
   }
 
   void wake_by(tick due) {
-    const tick now = cell_->now(), at = std::clamp(due, now + 1, now + poll_ms);
+    const tick at = std::max(due, cell_->now() + 1);
     if (poll_.previous && poll_.until <= at) return;
     poll_.forget();
     poll_.complete = false;
@@ -255,9 +257,8 @@ class group_client final : public supervisor {
   group_finding found_;
   group_kind kind_ = group_kind::unknown;  ///< of the router that it has started
   std::optional<error> refusal_;
-  wait_budget budget_{*cell_};
+  host_wait room_{*cell_};
   std::deque<held> held_;
-  reserve_share held_reserve_;
   poll poll_;
 };
 

@@ -99,6 +99,9 @@ class group_hosts::teller final
     const auto found = groups_.find(group_path(g.who.path()));
     if (found == groups_.end() || found->second.who != g.who) return;
     found->second.placed = std::move(g.state);
+    announce_soon();
+  }
+  void announce_soon() {
     if (std::exchange(is_announcement_due_, true)) return;
     // A change of the members makes every node announce, so a large cluster gathers more changes.
     const detail::tick gap = 2 + static_cast<detail::tick>(peers_.size() / 4);
@@ -107,6 +110,7 @@ class group_hosts::teller final
     else send(self(), announcement_due{});
   }
   void on(const announcement_due&) {
+    if (std::exchange(has_group_ended_, false)) publish_served();
     if (!is_announcement_due_) return;
     announced_at_ = cell_->now();
     tell_others();
@@ -121,9 +125,10 @@ class group_hosts::teller final
     if (found == groups_.end() || !e.of(found->second.who)) return;
     if (found->second.channel && !e.gone) return;  // its events wait for the restart
     groups_.erase(found);
-    publish_served();
     if (groups_.empty()) cancel("again");
-    tell_others();
+    // An announcement lists all groups, and a stopping tree ends them one by one.
+    has_group_ended_ = true;
+    announce_soon();
     answer_if_left();
   }
   void on(const detail::group_emptied& g) {
@@ -657,6 +662,7 @@ class group_hosts::teller final
   std::uint32_t stalled_shards_ = 0;  ///< at the last check
   std::uint32_t polls_ = 0;
   bool is_announcement_due_ = false;  ///< a group's placement has changed since the last one
+  bool has_group_ended_ = false;  ///< since the served groups were published
   detail::tick announced_at_ = 0;  ///< for that reason
   /// Begins at the time of day, so that it differs from those of the node's earlier processes.
   std::uint64_t last_epoch_ = static_cast<std::uint64_t>(wall_time(*this).time_since_epoch() / 1us);

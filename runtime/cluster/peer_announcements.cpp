@@ -8,17 +8,22 @@ namespace coppice::detail {
 
 namespace {
 
+/// `all` is sorted by path. The result has no path if none matches.
+template <class T>
+const T& with_path(const std::vector<T>& all, const std::string& path) {
+  static const T none{};
+  const auto found = std::ranges::lower_bound(all, path, {}, &T::path);
+  return found == all.end() || found->path != path ? none : *found;
+}
+
 /// Has no replicas if the node does not run the group.
-hosted_group announced_group(const hosting& said, const std::string& path) {
-  const auto found = std::ranges::find(said.groups, path, &hosted_group::path);
-  return found == said.groups.end() ? hosted_group{} : *found;
+const hosted_group& announced_group(const hosting& said, const std::string& path) {
+  return with_path(said.groups, path);
 }
 
 /// Has no path if the node neither runs nor calls the group.
 const group_placement& announced_placement(const hosting& said, const std::string& path) {
-  static const group_placement none;
-  const auto found = std::ranges::find(said.placements, path, &group_placement::path);
-  return found == said.placements.end() ? none : *found;
+  return with_path(said.placements, path);
 }
 
 }  // namespace
@@ -36,7 +41,7 @@ bool peer_announcements::change::affects(const std::string& path, bool is_channe
 }
 
 bool peer_announcements::change::has_gap(const std::string& path) const {
-  const hosted_group current = announced_group(now, path), old = announced_group(before, path);
+  const hosted_group &current = announced_group(now, path), &old = announced_group(before, path);
   return current.copies > old.copies || current.gaps > old.gaps;
 }
 
@@ -70,6 +75,8 @@ std::optional<peer_announcements::interruption> peer_announcements::on_status(
 
 peer_announcements::change peer_announcements::on_announcement(std::size_t from, hosting now) {
   peer& p = peers_[from];
+  std::ranges::sort(now.groups, {}, &hosted_group::path);
+  std::ranges::sort(now.placements, {}, &group_placement::path);
   return {std::exchange(p.said, std::move(now)), p.said,
           !std::exchange(p.before_loss, {}).node.empty()};
 }
@@ -157,7 +164,7 @@ std::vector<placement_member> peer_announcements::members_of(const std::string& 
   std::vector<placement_member> all;
   for (std::uint32_t i = 0; i < peers_.size(); ++i) {
     const peer& p = peers_[i];
-    const hosted_group hosted = announced_group(p.said, path);
+    const hosted_group& hosted = announced_group(p.said, path);
     const group_placement& placed = announced_placement(p.said, path);
     if (hosted.copies == 0 && placed.path.empty()) continue;
     all.push_back({.node = 1 + i,
@@ -195,7 +202,7 @@ std::vector<std::size_t> peer_announcements::channel_peers(const std::string& pa
 group_finding peer_announcements::find_group(const std::string& path) const {
   group_finding found;
   for (const peer& p : peers_) {
-    const hosted_group theirs = announced_group(p.said, path);
+    const hosted_group& theirs = announced_group(p.said, path);
     found.is_announced |= theirs.copies > 0;
     found.kind = std::max(found.kind, theirs.kind);
   }

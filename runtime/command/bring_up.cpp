@@ -8,6 +8,8 @@
 #include <coppice/runtime/command/store/store.hpp>
 #include <coppice/runtime/command/up_config.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
+#include <coppice/runtime/node/generated_token_private.hpp>
+#include <coppice/runtime/node/storage/node_store_private.hpp>
 
 #include <signal.h>
 #include <unistd.h>
@@ -63,6 +65,15 @@ result<void> stop_leftovers(const pid_file& pids, std::chrono::milliseconds dead
                    "process " + std::to_string(process.number) + " is still running after SIGKILL"};
   }
   return {};
+}
+
+/// A browser sends no fragment to the server. The node reports it if there can be no token.
+std::string sign_in_fragment(const cluster_config& config, const std::string& config_path,
+                             const node_config& node) {
+  if (!detail::generates_token(node)) return {};
+  const auto token = detail::own_token(
+      detail::token_file_path(store_file(config, config_path), config.cluster.name));
+  return token ? "#token=" + *token : "";
 }
 
 }  // namespace
@@ -163,7 +174,8 @@ int bring_up(const cluster_config& config, const up_request& request, const term
     processes->push_back(std::move(*store));
   for (const node_config& node : *nodes)
     if (const std::string url = dashboard_url(node); !url.empty())
-      to.out << node.name << ": dashboard at " << url << '\n';
+      to.out << node.name << ": dashboard at " << url
+             << sign_in_fragment(config, request.config_path, node) << '\n';
   to.out << std::flush;
   up_config file{current_context(request.config_path, request.nodes), config};
   return run_processes(*processes, options, pids ? &*pids : nullptr, &file);

@@ -36,8 +36,10 @@ class node_call : private http::call {
   result<http::response> follow(const std::function<bool(std::string_view)>& on_line) const;
 
  private:
-  using sender = std::function<result<http::response>(http::client_session&)>;
+  using sender = std::function<result<http::response>(http::client_session&, const call&)>;
   result<http::response> checked(const sender& send) const;
+  result<http::response> send_with_token(const sender& send, http::client_session& session,
+                                         const std::string& file) const;
 
   std::string cluster_;
 };

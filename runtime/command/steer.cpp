@@ -62,10 +62,13 @@ int failed(const terminal& to, const std::string& node, const std::string& why) 
 }
 
 int post(const cluster_config& config, const node_config& node, const std::string& path,
-         const char* key, const std::string& value, const std::string& done, const terminal& to) {
+         const char* key, const std::string& value, const std::string& done, const terminal& to,
+         bool is_confirmed) {
   const auto call = reach(config, node, path);
   if (!call) return failed(to, node.name, sentence(call.error()));
-  const auto got = call->post(boost::json::serialize(boost::json::object{{key, value}}));
+  boost::json::object body{{key, value}};
+  if (is_confirmed) body["confirm"] = "true";
+  const auto got = call->post(boost::json::serialize(body));
   if (!got) return failed(to, node.name, sentence(got.error()) + how_to_start(got.error()));
   if (got->status >= 300) return failed(to, node.name, refusal_in(*got));
   to.out << node.name << ": " << done << std::endl;
@@ -102,7 +105,8 @@ result<node_groups> await_peer_groups(const cluster_config& config, const node_c
                                       const std::set<std::string>& leaving) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds{5};
   auto now = groups_of(config, node);
-  while (now && !now->report.draining && !only_here(*now, paths_hosted_by(*now), leaving).empty() &&
+  while (now && !now->report.draining &&
+         !only_here(now->report, paths_hosted_by(now->report), leaving).empty() &&
          std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds{100});
     // Callers remove a node that does not answer, so a failed poll keeps the last report.

@@ -25,7 +25,7 @@ std::string without_other_host(const node_groups& node, const std::set<std::stri
   std::set<std::string> leaving;
   for (const node_groups& peer : peers)
     if (peer.report.draining) leaving.insert(peer.name);
-  return only_here(node, hosted, leaving);
+  return only_here(node.report, hosted, leaving);
 }
 
 std::string unfinished_work(const node_groups& node) {
@@ -62,13 +62,14 @@ int drain(const cluster_config& config, const std::string& name, bool on, bool l
   if (!last_too) {
     const auto now = await_peer_groups(config, *node);
     if (!now) return failed(to, name, sentence(now.error()) + how_to_start(now.error()));
-    if (!now->report.draining) hosted = paths_hosted_by(*now);
-    if (const std::string paths = only_here(*now, hosted); !paths.empty())
+    if (!now->report.draining) hosted = paths_hosted_by(now->report);
+    if (const std::string paths = only_here(now->report, hosted); !paths.empty())
       return failed(to, name,
                     "is the last node that serves " + paths +
                         ": start another node for them first, or confirm with --yes");
   }
-  if (const int code = post(config, *node, "/api/drain", "node", name, "is being drained", to))
+  if (const int code =
+          post(config, *node, "/api/drain", "node", name, "is being drained", to, true))
     return code;
   bool has_asked_peers = false;
   for (const auto until = std::chrono::steady_clock::now() + longest;;) {

@@ -3,8 +3,8 @@
 
 #include <coppice/runtime/command/admin/groups.hpp>
 #include <coppice/runtime/command/cluster.hpp>
-#include <coppice/runtime/command/group_hosting.hpp>
 #include <coppice/runtime/command/status.hpp>
+#include <coppice/runtime/http/admin/group_hosting_private.hpp>
 
 #include <set>
 #include <string>
@@ -20,8 +20,10 @@ int failed(const terminal& to, const std::string& node, const std::string& why);
 std::string how_to_start(const error& e);
 
 /// Posts `{key: value}` to the node's API, prints `done` or the error, and returns the exit code.
+/// `is_confirmed`: the caller has made its own check for the last host of a group.
 int post(const cluster_config& config, const node_config& node, const std::string& path,
-         const char* key, const std::string& value, const std::string& done, const terminal& to);
+         const char* key, const std::string& value, const std::string& done, const terminal& to,
+         bool is_confirmed = false);
 
 result<node_row> row_of(const cluster_config& config, const node_config& node);
 result<node_groups> groups_of(const cluster_config& config, const node_config& node);

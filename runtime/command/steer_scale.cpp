@@ -103,7 +103,7 @@ int scale(const cluster_config& config, const std::string& config_path, const st
     if (!up.process_of(node.name).kept) continue;
     if (!last_too) {
       const auto now = await_peer_groups(config, node);
-      if (const std::string paths = now ? only_here(*now, paths_hosted_by(*now)) : "";
+      if (const std::string paths = now ? only_here(now->report, paths_hosted_by(now->report)) : "";
           !paths.empty())
         return failed(to, node.name,
                       "is the last node that serves " + paths + ": confirm with --yes");

@@ -95,7 +95,7 @@ class value_reader {
       case key_type::texts: return texts(found);
       case key_type::count:
         if (const auto count = node_count_in(found)) return *count;
-        return refuse(found.at, "is invalid; expected " + expected(key_));
+        return refuse(found.at, "is invalid; expected " + expected(key_) + hint(found));
       case key_type::settings:
         if (std::holds_alternative<std::vector<entry>>(found.is))
           return read_app_table(found, path_, wrong_);
@@ -139,6 +139,11 @@ class value_reader {
         if (n && in_range(static_cast<double>(*n))) return ": write " + std::to_string(*n);
         break;
       }
+      case key_type::count:
+        if (text && !text->empty() && text->size() < 4 &&
+            text->find_first_not_of("0123456789") == std::string::npos)
+          return ": write " + *text;
+        break;
       case key_type::texts:
         if (text && key_.looks->quotable) return ": write [" + shortened(*text) + ']';
         if (text) return ": write it in brackets";

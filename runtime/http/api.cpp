@@ -8,6 +8,7 @@
 #include <coppice/runtime/http/admin/api_tails_private.hpp>
 #include <coppice/runtime/http/api.hpp>
 #include <coppice/runtime/http/followers_private.hpp>
+#include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
 #include <algorithm>
@@ -85,11 +86,6 @@ void add_modes(const mode_report& report, json::object& body) {
   if (!report.overloaded.empty()) body["overloaded"] = as_array(report.overloaded);
 }
 
-template <audited_route* Route, class Implementation>
-response with_audit(Implementation& me, const request& asked) {
-  return serve_audited(Route, me.node, me.tell, asked);
-}
-
 }  // namespace
 
 struct api::implementation {
@@ -97,6 +93,7 @@ struct api::implementation {
       : node(asked),
         tell(std::move(to_tell)),
         cluster(options.cluster),
+        token_file(options.token_file),
         streams(node, guard, options),
         tails(node, tell, options.follow_pause) {}
 
@@ -111,6 +108,7 @@ struct api::implementation {
   node_view& node;
   const audit tell;
   const std::string cluster;
+  const std::function<std::string()> token_file;
   std::mutex guard;
   followers streams;
   tail_route tails;
@@ -125,6 +123,8 @@ response api::operator()(const request& asked) {
     std::string_view method, path;
     bool for_everyone;
     response (*answer)(implementation&, const request&);
+    audited_route* change = nullptr;  ///< instead of `answer`
+    std::string_view members{};  ///< of its body
   };
   static constexpr entry entries[] = {
       {"GET", "/health/live", true, [](auto& me, const auto&) { return me.health(true); }},
@@ -140,31 +140,32 @@ response api::operator()(const request& asked) {
       {"GET", "/api/queues", false, [](auto& me, const auto&) { return report_queues(me.node); }},
       {"GET", "/api/letters", false,
        [](auto& me, const auto& r) { return show_letters(me.node, me.tell, r); }},
-      {"POST", "/api/queue", false, with_audit<change_queue>},
+      {"POST", "/api/queue", false, nullptr, change_queue, "queue action number"},
       {"GET", "/api/waiting", false,
        [](auto& me, const auto& r) { return show_waiting(me.node, r); }},
-      {"POST", "/api/waiting/retry", false, with_audit<retry_waiting>},
-      {"POST", "/api/waiting/drop", false, with_audit<drop_waiting>},
+      {"POST", "/api/waiting/retry", false, nullptr, retry_waiting, "queue key number"},
+      {"POST", "/api/waiting/drop", false, nullptr, drop_waiting, "queue number"},
       {"GET", "/api/topics", false, [](auto& me, const auto&) { return report_topics(me.node); }},
-      {"POST", "/api/topic", false, with_audit<change_topic>},
-      {"POST", "/api/mode", false, with_audit<set_mode>},
-      {"POST", "/api/cut", false, with_audit<cut_link>},
+      {"POST", "/api/topic", false, nullptr, change_topic, "topic subscription action"},
+      {"POST", "/api/mode", false, nullptr, set_mode, "mode set stamp"},
+      {"POST", "/api/cut", false, nullptr, cut_link, "from ms"},
       {"GET", "/api/crashes", false, [](auto& me, const auto&) { return report_crashes(me.node); }},
-      {"POST", "/api/quarantine", false, with_audit<change_quarantine>},
+      {"POST", "/api/quarantine", false, nullptr, change_quarantine, "action report"},
       {"GET", "/api/catalog", false,
        [](auto& me, const auto& r) { return report_catalog(me.node, r); }},
-      {"POST", "/api/accept", false, with_audit<accept_unreadable>},
-      {"POST", "/api/state/migrate", false, with_audit<migrate_state>},
-      {"POST", "/api/state/erase", false, with_audit<erase_state>},
+      {"POST", "/api/accept", false, nullptr, accept_unreadable, "node"},
+      {"POST", "/api/state/migrate", false, nullptr, migrate_state,
+       "group action after drained confirm"},
+      {"POST", "/api/state/erase", false, nullptr, erase_state, "group key action"},
       // They change nothing, but only a POST requires an admin.
-      {"POST", "/api/state/list", false, with_audit<list_state>},
-      {"POST", "/api/state/find", false, with_audit<find_state>},
-      {"POST", "/api/state/get", false, with_audit<get_state>},
-      {"POST", "/api/state/pending", false, with_audit<pending_work>},
-      {"POST", "/api/stop", false, with_audit<stop_node>},
-      {"POST", "/api/restart", false, with_audit<restart_node>},
-      {"POST", "/api/drain", false, with_audit<drain_node>},
-      {"POST", "/api/undrain", false, with_audit<undrain_node>},
+      {"POST", "/api/state/list", false, nullptr, list_state, "group prefix after limit"},
+      {"POST", "/api/state/find", false, nullptr, find_state, "group prefix after limit equal.N"},
+      {"POST", "/api/state/get", false, nullptr, get_state, "group key after"},
+      {"POST", "/api/state/pending", false, nullptr, pending_work, "group key"},
+      {"POST", "/api/stop", false, nullptr, stop_node, "node"},
+      {"POST", "/api/restart", false, nullptr, restart_node, "node confirm"},
+      {"POST", "/api/drain", false, nullptr, drain_node, "node confirm"},
+      {"POST", "/api/undrain", false, nullptr, undrain_node, "node"},
   };
   for (const entry& e : entries) {
     if (asked.path != e.path) continue;
@@ -182,7 +183,8 @@ response api::operator()(const request& asked) {
     }
     std::unique_lock lock{impl_->guard, std::defer_lock};
     if (!at_once(asked)) lock.lock();
-    return e.answer(*impl_, asked);
+    return e.change ? serve_audited(e.change, e.members, impl_->node, impl_->tell, asked)
+                    : e.answer(*impl_, asked);
   }
   return refusal(404, "there is no " + asked.path, "there are " + std::string{all_paths});
 }
@@ -199,7 +201,9 @@ response api::implementation::health(bool live) {
 
 response api::implementation::identity() const {
   if (cluster.empty()) return refusal(404, "only /api/members names this node's cluster");
-  return as_json({{"cluster", cluster}});
+  json::object body{{"cluster", cluster}};
+  if (token_file) body["token_file"] = key_to_text(token_file());
+  return as_json(body);
 }
 
 response api::implementation::metrics() {

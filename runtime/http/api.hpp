@@ -40,10 +40,11 @@ class actor_tail;
 /// - `GET /api/groups`: its groups, where else they run, and how the last failover went.
 /// - `POST /api/drain` `{}`: other nodes ask it no more; `POST /api/undrain` `{}` ends that. Both
 ///   return at once; `left` of `/api/groups` tells when nobody elsewhere waits for it any more.
+///   The last node that serves a group refuses a drain and a restart without `"confirm":"true"`.
 /// - `GET /api/queues`: how much waits in each queue. `GET /api/letters?queue=hooks`: events that
 ///   were given up; with `&number=17` that one, and its event.
 /// - `POST /api/queue` `{"queue":"hooks","action":"retry","number":"17"}`: puts a letter in again;
-///   `drop` deletes it. Without a number: all. `pause` and `resume`: whether events are handed out.
+///   `drop` deletes it. The number may be `all`. `pause` and `resume` stop and continue deliveries.
 /// - `GET /api/waiting?queue=hooks&key=ann`: a page of waiting messages. `POST /api/waiting/retry`
 ///   `{"queue":"hooks","key":"ann"}` retries those that have failed. `POST /api/waiting/drop`
 ///   `{"queue":"hooks","number":"17"}` makes one a dead letter.
@@ -136,6 +137,7 @@ struct node_status {
   std::vector<shard_row> shards{};  ///< by number; empty: the store has none
   bool is_stopping = false;
   bool is_held_back = false;  ///< because its build cannot read the stored data
+  bool has_other_builds = false;  ///< a peer that runs one of its groups has another build
 };
 
 /// Another node as this one sees it.
@@ -426,6 +428,8 @@ struct api_options {
   std::size_t followers = 16;
   std::chrono::milliseconds follow_pause{100};  ///< the most that a change may wait to be told
   std::string cluster{};  ///< for `/health/identity`, which answers 404 if this is empty
+  /// For `/health/identity`: where a client on this machine finds the token. Null: it is not told.
+  std::function<std::string()> token_file{};
 };
 
 /// Answers requests, on any thread: those about health at once, the others one after another. Has a

@@ -34,7 +34,6 @@ connection::connection(server::implementation& home, unique_fd socket, std::stri
       socket_(std::in_place, std::move(socket), peer_, home.network->poller(),
               home.tls ? home.tls_now() : nullptr),
       reader_(limits().header_bytes, limits().body_bytes) {
-  if (home.budget) socket_->plain().limit_receive_buffer(home.budget->receive_buffers());
   // Without a budget, output is no better counted here than in the kernel.
   if (!home.budget || home.ending) socket_->plain().widen_send_buffer();
 }
@@ -138,8 +137,9 @@ bool connection::wants_input() const {
 
 /// Leaves out the part of a request's body that is only reserved.
 void connection::count_buffers() {
-  buffers_->set(connection_buffers::part::messages,
-                socket_->buffered_bytes() + reader_.body_size());
+  buffers_->set(
+      connection_buffers::part::messages,
+      socket_->buffered_bytes() + reader_.body_size() + socket_->plain().bulk_input_bytes());
   buffers_->set_pace(buffers_->is_counted() ? pace() : detail::pace::unknown);
   buffers_->enforce();
 }
@@ -165,7 +165,8 @@ void connection::set_partly_read(bool now) noexcept {
 
 connection::clock::time_point connection::next_tick() const {
   constexpr std::chrono::milliseconds pace_interval{500};
-  if (!buffers_->is_counted()) return next_deadline();
+  if (!buffers_->is_counted() && !socket_->plain().has_large_receive_buffer())
+    return next_deadline();
   return std::min(next_deadline(), clock::now() + pace_interval);
 }
 

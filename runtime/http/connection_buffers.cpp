@@ -10,7 +10,7 @@ namespace coppice::http {
 
 connection_buffers::connection_buffers(std::shared_ptr<detail::buffer_budget> budget,
                                        std::function<void()> close)
-    : close_(std::move(close)), account_(std::move(budget)) {}
+    : budget_(std::move(budget)), close_(std::move(close)), account_(budget_) {}
 
 void connection_buffers::set(part which, std::size_t bytes) {
   bytes -= bytes % detail::buffer_budget::unit_bytes;  // so that small messages need no lock

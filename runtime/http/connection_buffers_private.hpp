@@ -21,6 +21,7 @@ class connection_buffers final : public detail::buffer_holder,
  public:
   enum class part : std::uint8_t {
     messages,  ///< the request that is being read, and the bytes that are being written
+    reply,  ///< a large response, from its handler's reply until it is written
     frames,  ///< likewise for a WebSocket
     records  ///< what waits in the stream
   };
@@ -33,6 +34,8 @@ class connection_buffers final : public detail::buffer_holder,
   /// Calls must not overlap.
   void set_pace(detail::pace of_client);
   bool is_counted() const noexcept { return is_counted_; }
+  /// See `buffer_budget::make_room`.
+  bool make_room(std::size_t bytes) const { return !budget_ || budget_->make_room(bytes); }
   /// Call it after a part has grown, and without the lock of any stream.
   void enforce() const { account_.enforce(); }
   /// A release empties this stream at once, because its producer can outrun the connection.
@@ -44,12 +47,13 @@ class connection_buffers final : public detail::buffer_holder,
  private:
   void update_account();
 
+  const std::shared_ptr<detail::buffer_budget> budget_;
   const std::function<void()> close_;
   std::atomic<bool> is_released_{false}, is_counted_{false};
   detail::pace pace_ = detail::pace::unknown;
   std::mutex mutex_;
   detail::buffer_budget::account account_;
-  std::array<std::size_t, 3> bytes_{};  ///< by part
+  std::array<std::size_t, 4> bytes_{};  ///< by part
   std::weak_ptr<stream> records_;
 };
 

@@ -71,6 +71,7 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
     std::mutex mutex;
     std::uint64_t awaited = 0;  ///< the number of the request whose response is wanted; 0: none
     std::optional<response> reply;
+    bool lacks_memory = false;  ///< for the body of `reply`, which is dropped
     bool is_closed = false;
     std::atomic<bool> has_reply{false}, is_posted{false};
   };
@@ -131,7 +132,7 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
   void refuse(unsigned status, std::string_view error, std::string_view hint);
   void refuse_surplus();
   void respond(response&& answer, bool keep);
-  bool fits_memory(const response& answer) const;
+  void refuse_for_memory(response& answer) const;
   void report_response(unsigned status, clock::time_point now) const;
   void begin_write(clock::time_point now);
   void on_written();

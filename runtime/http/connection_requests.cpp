@@ -153,7 +153,8 @@ std::optional<response> connection::check_host() const {
   const std::string_view host = reader_.head().first(bhttp::field::host);
   if (!is_authority(host)) return refusal(400, "invalid Host header", "send host or host:port");
   if (home_.options.for_anyone) return std::nullopt;
-  const bool open_to_this_machine = !home_.options.token && !home_.tls && home_.loopback;
+  const bool open_to_this_machine =
+      (!home_.options.token || home_.options.allows_reading) && !home_.tls && home_.loopback;
   if (open_to_this_machine && hosts == 1 && !names_loopback(host))
     return refusal(403, "the Host header names '" + std::string{host.substr(0, 256)} + "'",
                    "without a token, this server accepts only localhost or a loopback address such "
@@ -225,7 +226,8 @@ void connection::handle_request() {
   asked.is_encrypted = socket_->tls() != nullptr;
   if (!home_.options.for_anyone) {
     is_privileged_ = may_post();
-    asked.read_only = !is_privileged_ && home_.tls && asked.method != "POST";
+    const bool may_read = home_.tls || (home_.options.allows_reading && from_this_machine_);
+    asked.read_only = !is_privileged_ && may_read && asked.method != "POST";
     asked.authorised = is_privileged_ || asked.read_only;
   }
 

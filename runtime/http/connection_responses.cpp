@@ -3,7 +3,6 @@
 #include <coppice/runtime/http/connection_private.hpp>
 #include <coppice/runtime/http/error_status_private.hpp>
 #include <coppice/runtime/http/message_private.hpp>
-#include <coppice/runtime/http/sole_owner_private.hpp>
 
 #include <algorithm>
 #include <array>
@@ -24,8 +23,15 @@ void way_back::operator()(response answer) const {
 
 /// The response is formatted and written in a task of its own, and so outside a listener's actor.
 void connection::deliver(std::uint64_t number, response& answer) {
+  // A refusal is better for the client and for others than a later reset.
+  constexpr std::size_t taken_by_kernel = std::size_t{128} * 1024;
+  const bool is_large = answer.body.size() > taken_by_kernel && !answer.records;
+  const bool lacks_memory = is_large && !buffers_->make_room(answer.body.size());
+  if (lacks_memory) std::string{}.swap(answer.body);
   const std::lock_guard lock{inbox_.mutex};
   if (inbox_.is_closed || number != inbox_.awaited) return;
+  if (is_large) buffers_->set(connection_buffers::part::reply, answer.body.size());
+  inbox_.lacks_memory = lacks_memory;
   inbox_.awaited = 0;
   inbox_.reply = std::move(answer);
   inbox_.has_reply = true;
@@ -40,6 +46,8 @@ bool connection::take_reply(bool gives_up) {
     if (!inbox_.has_reply.exchange(false)) return false;
   }
   // No other thread touches the reply before the next request is handed over.
+  buffers_->set(connection_buffers::part::reply, 0);
+  if (inbox_.lacks_memory) refuse_for_memory(*inbox_.reply);
   respond(std::move(*inbox_.reply), keep_);
   inbox_.reply.reset();
   return true;
@@ -98,11 +106,6 @@ void connection::respond(response&& answer, bool keep) {
     answer = adapted(
         refusal(500, "the handler returned the invalid status " + std::to_string(answer.status)));
   }
-  if (!fits_memory(answer)) {
-    answer = refusal(503, "the node has too little memory for this response", "try again later");
-    answer.headers.emplace_back("Retry-After", "1");
-    answer = adapted(std::move(answer));
-  }
   home_.note_activity(since_);
   report_response(reported_status(answer), since_);
   const bool has_content = allows_content(answer.status), streamed = has_content && answer.records;
@@ -120,11 +123,11 @@ void connection::respond(response&& answer, bool keep) {
   write_records(std::move(answer.body), false);
 }
 
-/// A client can repeat a GET, so a refusal is better for it and for others than a later reset.
-bool connection::fits_memory(const response& answer) const {
-  constexpr std::size_t taken_by_kernel = std::size_t{128} * 1024;
-  return answer.body.size() <= taken_by_kernel || !home_.budget || answer.records ||
-         reader_.head().method() != "GET" || home_.budget->make_room(answer.body.size());
+void connection::refuse_for_memory(response& answer) const {
+  const error_status why = no_memory_for_response(is_read_method(reader_.head().method()));
+  response refused = adapted(why.complete(refusal(why.status, why.message, why.hint)));
+  refused.afterwards = std::move(answer.afterwards);
+  answer = std::move(refused);
 }
 
 void connection::report_response(unsigned status, clock::time_point now) const {
@@ -206,8 +209,8 @@ void connection::cut_stream() {
 }
 
 void connection::keep_stream_alive() {
-  constexpr int pointers_of_buffers = 1;
-  if (is_sole_owner(records_, pointers_of_buffers)) return cut_stream();
+  // A router keeps only a weak pointer, and ends its streams itself.
+  if (records_.use_count() == 1 && !records_->link_) return cut_stream();
   // Only a write detects a peer that has disappeared silently.
   write_records(records_->format() == stream_format::event_stream ? ":\n\n" : "\n", false);
 }
@@ -234,6 +237,7 @@ bool connection::continue_stream() {
   records_->written();
   std::string records = records_->take();
   const bool last = records_->at_end();
+  if (last && records_->is_incomplete()) is_stream_cut_ = true;
   if (records.empty() && !last) return false;
   write_records(std::move(records), last);
   return true;

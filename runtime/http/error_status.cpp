@@ -35,6 +35,11 @@ response error_status::complete(response with) const {
   return with;
 }
 
+error_status no_memory_for_response(bool is_read) {
+  return {is_read ? 503U : 500U, "the node has too little memory for this response",
+          is_read ? "try again later" : "the request was executed"};
+}
+
 response mark_disabled(response refused) {
   refused.headers.emplace_back(disabled_header, "true");
   return refused;

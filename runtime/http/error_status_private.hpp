@@ -22,6 +22,11 @@ struct error_status {
 /// Logs the cause of a 500 for `reporter`, under a number that the client gets.
 error_status status_for(const actor_base& reporter, const error& why);
 
+inline bool is_read_method(std::string_view method) { return method == "GET" || method == "HEAD"; }
+/// Replaces a response that does not fit into the node's memory. Only a read may get 503, which
+/// tells the client that its request had no effect.
+error_status no_memory_for_response(bool is_read);
+
 /// Marks the 503 of a route that a mode has disabled. It is intended, so it must not fail a
 /// deployment or raise an alert: `reported_status` is then `route_disabled`.
 response mark_disabled(response refused);

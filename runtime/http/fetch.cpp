@@ -46,7 +46,6 @@ class client::engine {
 
  private:
   struct entry {
-    std::shared_ptr<CURLSH> pool;  ///< null for the main pool; outlives `handle`
     libcurl::easy handle;
     std::unique_ptr<transfer> what;
   };
@@ -54,12 +53,6 @@ class client::engine {
   struct host_queue {
     std::uint32_t in_flight = 0;
     std::list<std::unique_ptr<transfer>> waiting;
-    /// When each TLS connection has last delivered a response.
-    std::unordered_map<const void*, clock::time_point> answered_at;
-    /// The transfers that are left on silent connections. While there are any, new transfers use
-    /// `spare_pool`.
-    std::uint32_t on_silent_connections = 0;
-    std::shared_ptr<CURLSH> spare_pool;
   };
 
   void run();
@@ -68,9 +61,7 @@ class client::engine {
   void serve(const std::string& host);
   void start(std::unique_ptr<transfer> t);
   void finish(CURL* x, CURLcode how);
-  void choose_multiplexing();
   void expire_transfers();
-  void retire_connection_if_silent(const transfer& late);
   int time_left() const;
   entry take_out(CURL* x);
   void forget(transfer& t);
@@ -81,7 +72,6 @@ class client::engine {
   std::unordered_map<CURL*, entry> all_;
   std::unordered_map<std::string, host_queue> hosts_;
   std::set<std::pair<clock::time_point, transfer*>> due_;
-  std::size_t not_idempotent_ = 0;  ///< of `all_`
 
   std::mutex mutex_;  ///< protects the following members
   std::vector<std::unique_ptr<transfer>> arrivals_;
@@ -152,7 +142,6 @@ void client::engine::begin(std::unique_ptr<transfer> t) {
 
 void client::engine::run() {
   while (take_arrivals()) {
-    choose_multiplexing();
     int running = 0;
     curl_multi_perform(multi_.get(), &running);
     int left = 0;
@@ -161,16 +150,6 @@ void client::engine::run() {
     expire_transfers();
     curl_multi_poll(multi_.get(), nullptr, 0, time_left(), nullptr);
   }
-}
-
-/// A server that renews an HTTP/2 connection refuses the requests that cross its GOAWAY (RFC 9113,
-/// 8.7). libcurl does not tell them from requests that may have been handled, so a POST among them
-/// would fail. A request that waits for the previous response has already seen the GOAWAY. Once
-/// half of `connections` may be in use, requests share them, so that none waits for that reason.
-void client::engine::choose_multiplexing() {
-  const bool shares = not_idempotent_ == 0 || all_.size() > options_.connections / 2;
-  curl_multi_setopt(multi_.get(), CURLMOPT_PIPELINING,
-                    shares ? long{CURLPIPE_MULTIPLEX} : long{CURLPIPE_NOTHING});
 }
 
 bool client::engine::take_arrivals() {
@@ -195,15 +174,13 @@ void client::engine::start(std::unique_ptr<transfer> t) {
   CURL* const x = handle.get();
   host_queue& host = hosts_[t->host];
   if (x) t->prepare(x, options_);
-  if (x && host.spare_pool) curl_easy_setopt(x, CURLOPT_SHARE, host.spare_pool.get());
   if (!x || curl_multi_add_handle(multi_.get(), x) != CURLM_OK) {
     t->fail(errc::overloaded, "there is no memory for another request", t->was_sent());
     return forget(*t);
   }
   t->at = x;
   ++host.in_flight;
-  if (!t->what.idempotent()) ++not_idempotent_;
-  all_.emplace(x, entry{host.spare_pool, std::move(handle), std::move(t)});
+  all_.emplace(x, entry{std::move(handle), std::move(t)});
 }
 
 void client::engine::forget(transfer& t) {
@@ -217,21 +194,16 @@ client::engine::entry client::engine::take_out(CURL* x) {
   entry e = std::move(at->second);
   all_.erase(at);
   curl_multi_remove_handle(multi_.get(), x);
-  host_queue& host = hosts_[e.what->host];
-  --host.in_flight;
-  if (!e.what->what.idempotent()) --not_idempotent_;
-  if (e.what->on_silent_connection && --host.on_silent_connections == 0) host.spare_pool.reset();
+  --hosts_[e.what->host].in_flight;
   forget(*e.what);
   return e;
 }
 
 void client::engine::finish(CURL* x, CURLcode how) {
   entry e = take_out(x);
-  if (how == CURLE_OK && e.what->connection)
-    hosts_[e.what->host].answered_at[e.what->connection] = clock::now();
   auto next = e.what->finish(how, options_);
   curl_easy_reset(x);
-  if (!e.pool && idle_.size() < max_idle_handles) idle_.push_back(std::move(e.handle));
+  if (idle_.size() < max_idle_handles) idle_.push_back(std::move(e.handle));
   if (next) {
     {
       std::lock_guard lock{mutex_};
@@ -250,7 +222,6 @@ void client::engine::expire_transfers() {
     if (late.was_sent()) late.fail(errc::timeout, "no answer within the deadline", true);
     else late.fail(errc::unreachable, "no connection within the deadline", false);
     if (late.at) {
-      retire_connection_if_silent(late);
       take_out(late.at);
     } else {
       forget(late);
@@ -258,22 +229,6 @@ void client::engine::expire_transfers() {
     }
     serve(host);
   }
-}
-
-/// With HTTP/2, libcurl cancels only the stream of a late request, and would keep using a
-/// connection that a NAT gateway has forgotten. The server may also just be slow, so the other
-/// requests on the connection continue, and the last one closes it. libcurl would add new requests
-/// to it until then, which only a separate pool prevents.
-void client::engine::retire_connection_if_silent(const transfer& late) {
-  if (!late.connection || late.on_silent_connection) return;
-  host_queue& host = hosts_[late.host];
-  if (host.answered_at[late.connection] > late.sent_at) return;
-  for (auto& [handle, e] : all_) {
-    if (e.what->connection != late.connection || e.what->host != late.host) continue;
-    curl_easy_setopt(handle, CURLOPT_FORBID_REUSE, 1L);
-    if (!std::exchange(e.what->on_silent_connection, true)) ++host.on_silent_connections;
-  }
-  if (host.on_silent_connections > 1) host.spare_pool = libcurl::make_connection_pool();
 }
 
 int client::engine::time_left() const {

@@ -32,7 +32,7 @@ struct fetch {
 /// The options of an `http::client`.
 struct client_options {
   /// Maximum open connections, which are kept for reuse. Further requests wait for a free one. 1 to
-  /// 10,000. The replacements of a silent HTTP/2 connection do not count until it has closed.
+  /// 10,000.
   std::uint32_t connections = 256;
   /// Maximum connections to one host and port.
   std::uint32_t per_host = 16;

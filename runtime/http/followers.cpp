@@ -69,6 +69,7 @@ result<std::shared_ptr<stream>> followers::add(const std::string& path, stream_f
   auto f = std::make_shared<follower>();
   f->path = path;
   f->records = std::make_shared<stream>(format);
+  f->records->allow_gaps();
 
   std::lock_guard lock{guard_};
   std::erase_if(all_, [](const auto& old) { return old->records->closed(); });

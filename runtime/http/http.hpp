@@ -153,6 +153,8 @@ struct server_options {
   /// With this, and without TLS, a client above `limits.connections` gets 250 ms to send its header
   /// before it is refused. It must not block.
   std::function<response(const request&, response)> adapt_refusal{};
+  /// On loopback and without `tls`: a client without the token is `read_only`.
+  bool allows_reading = false;
 };
 
 /// Counted since the start.

@@ -34,6 +34,9 @@ struct route_group_options {
   /// The check verifies a signature of the body, so the query and the headers set no field. The
   /// path's parameters and the check's caller still do. Only for POST, PUT and PATCH.
   bool signed_body = false;
+  /// The query may set fields of a request that has a body. Otherwise that request gets 400,
+  /// because the check may have verified only the body.
+  bool query_fields = false;
 };
 
 /// What `http::routes` and its groups have declared.

@@ -84,13 +84,14 @@ result<std::string> server::implementation::where_to_listen() {
   asio::ip::tcp::resolver resolver{network->io()};
   const auto found = resolver.resolve(at->host, at->port, asio::ip::tcp::resolver::passive, failed);
   if (failed || found.empty()) return refuse_it("its host is unknown: " + failed.message());
-  const asio::ip::tcp::endpoint endpoint = *found.begin();
-  loopback = endpoint.address().is_loopback();
-  if (!loopback && !options.token && !options.tls && !options.for_anyone)
+  loopback = std::all_of(found.begin(), found.end(),
+                         [](const auto& each) { return each.endpoint().address().is_loopback(); });
+  if (!loopback && (!options.token || options.allows_reading) && !options.tls &&
+      !options.for_anyone)
     return refuse_it(
         "any client that reaches this address could stop the node; give it a token or "
         "certificates, or listen on 127.0.0.1");
-  return as_text(endpoint);
+  return found.size() == 1 ? as_text(*found.begin()) : options.address;
 }
 
 std::shared_ptr<const wire::tls_context> server::implementation::tls_now() {

@@ -36,8 +36,11 @@ bool stream::push(std::string_view record) {
   std::unique_lock lock{guard_};
   if (ended_ || detached_ || is_abandoned_) return false;
   const std::size_t used = waiting_.size() + in_flight_;
-  if (used > 0 && used + record.size() > capacity_) {
+  // A producer may push all its records before its response has reached the connection.
+  const bool has_spare = !wake_ && capacity_ == default_capacity;
+  if (used > 0 && used + record.size() > capacity_ + (has_spare ? detail::spare_output_bytes : 0)) {
     ++lost_;
+    has_gap_ = true;
     return false;
   }
   tell_gap();
@@ -53,6 +56,17 @@ void stream::finish_push(std::unique_lock<std::mutex> lock) {
   const std::shared_ptr<connection_buffers> buffers = buffers_;
   lock.unlock();
   if (buffers) buffers->enforce();
+}
+
+void stream::allow_gaps() {
+  const std::lock_guard lock{guard_};
+  allows_gaps_ = true;
+}
+
+/// The client of an event stream reconnects after any end.
+bool stream::is_incomplete() const {
+  const std::lock_guard lock{guard_};
+  return has_gap_ && !allows_gaps_ && format_ != stream_format::event_stream;
 }
 
 void stream::end() { interrupt(); }

@@ -27,8 +27,9 @@ struct unread_reply;
 /// missing: `{"lost":12}`. The producer is told too, and may send the whole state once the
 /// client has caught up.
 ///
-/// Only `end` completes the response. If the listener stops before that, or no producer has a
-/// pointer to the stream any more, the client sees an incomplete response.
+/// Only `end` completes the response. If a record was left out, the listener stops before the end,
+/// or no producer has a `shared_ptr` to the stream any more, the client sees an incomplete
+/// response.
 namespace coppice::http {
 
 class connection_buffers;
@@ -51,6 +52,8 @@ class stream {
   /// A record: one JSON text without line breaks. False: it found no room, or nobody reads any
   /// more. A record larger than the whole capacity is taken while nothing else waits.
   bool push(std::string_view record);
+  /// For a feed: `end` completes the response although records were left out.
+  void allow_gaps();
   /// The client gets what waits, then the end.
   void end();
   /// Discards what waits, and closes the connection even if the client does not read.
@@ -88,6 +91,7 @@ class stream {
   void written_but(std::size_t bytes);
   void written();
   bool at_end() const;
+  bool is_incomplete() const;
   bool wants_disconnect() const;
 
   const stream_format format_;
@@ -99,7 +103,7 @@ class stream {
   bool ended_ = false;         ///< by the producer
   bool disconnect_ = false;    ///< by the producer
   bool detached_ = false;      ///< by the connection
-  bool is_abandoned_ = false;
+  bool is_abandoned_ = false, has_gap_ = false, allows_gaps_ = false;
   std::function<void()> wake_;
   std::shared_ptr<detail::client_link> link_;
   std::shared_ptr<connection_buffers> buffers_;  ///< while attached

@@ -30,7 +30,10 @@ class beast_session final : public websocket_session {
     socket_.auto_fragment(false);
     socket_.read_message_max(
         std::max<std::size_t>(std::min(bounds.body_bytes, link_.frame_bytes), 1));
-    socket_.control_callback([this](auto, auto) { state_.on_heard(clock::now()); });
+    socket_.control_callback([this](boost::beast::websocket::frame_type type, auto) {
+      if (type == boost::beast::websocket::frame_type::pong) state_.on_pong();
+      state_.on_heard(clock::now());
+    });
     socket_.set_option(boost::beast::websocket::stream_base::decorator{
         [](boost::beast::websocket::response_type& r) { r.set("Server", "coppice"); }});
   }

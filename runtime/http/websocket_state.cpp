@@ -14,6 +14,7 @@ websocket_state::action websocket_state::on_output(output lines, time_point now)
                            : (phase_ == phase::finishing && !is_stopping_) || lines.is_at_end;
   if (!is_done && !lines.has_line) return action::wait;
   begin_write(now);
+  has_output_after_ping_ = true;
   if (!is_done) return action::write;
   phase_ = phase::closing;
   return action::close;
@@ -140,8 +141,13 @@ bool websocket_state::is_write_overdue(std::uint64_t unacknowledged_bytes,
 websocket_state::action websocket_state::check_silence(time_point now) noexcept {
   // Nothing is read while the actor works, so silence then says nothing about the client.
   if (phase_ != phase::open || input_ != input::reading) return action::wait;
-  if (now - quiet_since_ < limits_.ping_interval) return action::wait;
+  // A proxy acknowledges a ping that then waits in its buffers, behind the earlier output.
+  const bool may_be_reading = is_awaiting_pong_ && is_ping_behind_output_;
+  if (now - quiet_since_ < limits_.ping_interval ||
+      (may_be_reading && now - quiet_since_ < limits_.write))
+    return action::wait;
   if (std::exchange(is_awaiting_pong_, true)) return end(action::time_out);
+  is_ping_behind_output_ = std::exchange(has_output_after_ping_, false) || is_ping_behind_output_;
   quiet_since_ = now;
   return std::exchange(is_writing_ping_, true) ? action::wait : action::ping;
 }

@@ -76,6 +76,8 @@ class websocket_state {
   /// Any input has arrived, such as a pong or a part of a message.
   void on_heard(time_point now) noexcept;
   /// `position`: how many bytes have been written to the connection, including the ping.
+  /// The client has read all that was written before the last ping.
+  void on_pong() noexcept { is_ping_behind_output_ = false; }
   void on_ping_written(std::uint64_t position) noexcept;
   /// The closing handshake has succeeded or failed.
   [[nodiscard]] action on_close_completed(time_point now) noexcept { return drain(now); }
@@ -113,6 +115,7 @@ class websocket_state {
   input input_ = input::idle;
   // Each of these can hold in any phase.
   bool is_stopping_ = false, is_writing_ping_ = false, is_awaiting_pong_ = false;
+  bool has_output_after_ping_ = false, is_ping_behind_output_ = false;
   bool is_writing_ = false;  ///< also in the phases `closing` and `draining`
   detail::peer_progress progress_;
   time_point quiet_since_;

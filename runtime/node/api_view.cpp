@@ -218,6 +218,8 @@ http::node_status api_view::status() {
   add_problems(s);
   s.is_stopping = of_.stopping.load();
   s.is_held_back = of_.catalog.is_held_back();
+  const detail::serving_builds& builds = detail::context_of(detail::core_of(*of_.home)).builds;
+  s.has_other_builds = builds.id() != builds.own();
   s.allows_faults = of_.options.config->cluster.allow_faults;
   s.cut_from = shell.cut_peers();
   if (const auto entry = node_named(*of_.options.config, s.name)) {

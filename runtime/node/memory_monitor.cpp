@@ -23,6 +23,15 @@ bool has_child_processes() {
   return ::waitid(P_ALL, 0, &unused, WEXITED | WNOHANG | WNOWAIT) == 0;
 }
 
+/// By default, each thread's arena keeps freed blocks of up to 32 MiB, which is faster.
+void return_large_blocks_at_once() {
+  constexpr int large_bytes = 1 << 20;
+  // NOLINTBEGIN(concurrency-mt-unsafe): glibc locks its main arena, and any old value is valid
+  [[maybe_unused]] static const bool is_set = ::mallopt(M_MMAP_THRESHOLD, large_bytes) == 1 &&
+                                              ::mallopt(M_TRIM_THRESHOLD, 2 * large_bytes) == 1;
+  // NOLINTEND(concurrency-mt-unsafe)
+}
+
 /// The least that this node's partitions need to track their messages.
 std::uint64_t backlog_bytes(const metric_registry& metrics) {
   // A message that awaits a retry also counts as waiting.
@@ -58,14 +67,24 @@ memory_monitor::memory_monitor(core& home, node_log& log, memory_reader reader, 
       buffers_(buffer_budget::of(home)),
       reader_(std::move(reader)),
       thread_(periodic_thread("coppice-limit", [this] { return step(); })) {
-  buffers_->set_meter([this](std::uint64_t limit) {
+  const auto meter = [this](std::uint64_t limit) {
     const auto used = used_of(limit);
+    if (used > limit / 2) return_large_blocks_at_once();
     // An allocator keeps what one thread has freed from the others, so it would fill the node.
     return used > limit / 4 * 3 && return_free_memory() ? used_of(limit) : used;
+  };
+  buffers_->set_meter(meter);
+  home_.reserve->set_meter([this, meter] {
+    const std::uint64_t limit = buffers_->limit_bytes();
+    return memory_rules::largest_backlog_kib({limit, meter(limit).value_or(0)})
+        .value_or(mailbox_reserve::any_backlog);
   });
 }
 
-memory_monitor::~memory_monitor() { buffers_->set_meter({}); }
+memory_monitor::~memory_monitor() {
+  buffers_->set_meter({});
+  home_.reserve->set_meter({});
+}
 
 memory_reading memory_monitor::read() {
   const std::lock_guard lock{reading_};

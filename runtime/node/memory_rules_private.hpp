@@ -33,6 +33,9 @@ struct memory_reading {
 /// Decides what a node does about its memory usage; see docs/operating/memory.md. Pure.
 class memory_rules {
  public:
+  /// The size from which a mailbox takes no further large one-way message. Nothing: any size.
+  static std::optional<std::uint32_t> largest_backlog_kib(const memory_usage& usage) noexcept;
+
   using time_point = std::chrono::steady_clock::time_point;
 
   struct verdict {

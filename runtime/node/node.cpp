@@ -11,6 +11,7 @@
 #include <coppice/runtime/http/admin/api_authorisation_private.hpp>
 #include <coppice/runtime/node/api_view_private.hpp>
 #include <coppice/runtime/node/cluster_setup_private.hpp>
+#include <coppice/runtime/node/generated_token_private.hpp>
 #include <coppice/runtime/node/health_port_private.hpp>
 #include <coppice/runtime/node/node_private.hpp>
 #include <coppice/runtime/node/node_settings_private.hpp>
@@ -42,6 +43,20 @@ bool poll_until(detail::core& home, milliseconds limit, const std::function<bool
   return true;
 }
 
+detail::memory_reader memory_reader_of(const node_options& options) {
+  return detail::memory_reader{
+      (options.config ? options.config->limits : limits_config{}).memory_bytes};
+}
+
+/// By default, one mailbox takes at most a tenth of the node's memory.
+std::uint64_t mailbox_bytes_of(const node_options& options) {
+  std::uint64_t most = options.mailbox_bytes;
+  if (most != system_options{}.mailbox_bytes) return most;
+  for (const detail::memory_usage& each : memory_reader_of(options).read().limits)
+    most = std::min(most, each.limit / 10);
+  return most;
+}
+
 }  // namespace
 
 node::implementation::implementation(node_options given, children::builder to_build)
@@ -54,7 +69,7 @@ node::implementation::implementation(node_options given, children::builder to_bu
   actors.stall_limit = options.stall_limit;
   actors.own_threads = options.own_threads;
   actors.pending_asks = options.pending_asks;
-  actors.mailbox_bytes = options.mailbox_bytes;
+  actors.mailbox_bytes = mailbox_bytes_of(options);
   actors.mailbox_reserve_bytes = options.mailbox_reserve_bytes;
   actors.watch = &log;
   log.when_stuck = [this](const std::string& path) {
@@ -180,6 +195,22 @@ result<void> node::implementation::serve_health() {
 }
 
 /// Lets others in: over HTTP, and as a peer.
+/// The file is read for each use, so deleting it replaces the token.
+void node::implementation::use_generated_token(http::server_options& of, http::api_options& about) {
+  const auto file = detail::token_file_path(store_file(options), about.cluster);
+  of.token = "generated";  // `read_token` has its value
+  of.allows_reading = true;
+  of.read_token = [file] { return detail::own_token(file); };
+  about.token_file = [file] {
+    std::ignore = detail::own_token(file);
+    return file.string();
+  };
+  if (const auto token = detail::own_token(file); !token)
+    log.remark(cluster_options::weight::warning,
+               "the admin API refuses all changes, because the node cannot keep a token: " +
+                   to_string(token.error().why()) + "; set `http_token` in the cluster file");
+}
+
 result<void> node::implementation::serve() {
   if (!options.config) return {};
   // Before there are connections, copies of which it would have for a moment.
@@ -191,10 +222,11 @@ result<void> node::implementation::serve() {
   if (!http) return http.error();
   if (!dashboard_service) start_dashboard();
   if (*http) {
+    http::api_options about{.cluster = options.config->cluster.name};
+    if (!(*http)->token && !(*http)->tls) use_generated_token(**http, about);
     view = std::make_unique<api_view>(*this);
     api = std::make_unique<http::api>(
-        *view, [this](const http::audit_record& a) { log.audit(a); },
-        http::api_options{.cluster = options.config->cluster.name});
+        *view, [this](const http::audit_record& a) { log.audit(a); }, std::move(about));
     (*http)->report = [this](const std::string& what) { log.http(what); };
     (*http)->on_refused = [this](const http::request& asked, const http::response& with) {
       if (asked.method == "POST") log.audit(http::refused_by_server(asked, with));
@@ -223,8 +255,7 @@ result<void> node::implementation::plant() {
   if (stopped) return error{errc::invalid, "a stopped node cannot be started: create a new one"};
   if (!described_in.empty()) describe_and_exit();
   orphan_thread = detail::orphan_reaper::start();
-  detail::memory_reader reader{
-      (options.config ? options.config->limits : limits_config{}).memory_bytes};
+  detail::memory_reader reader = memory_reader_of(options);
   memory_hooks.is_otherwise_ready = [this] {
     return tree_now() && !stopping && api_view{*this}.readiness().reasons.empty();
   };

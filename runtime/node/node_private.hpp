@@ -43,6 +43,7 @@ struct node::implementation {
   /// Before the first actor starts.
   void start_tracing();
   result<void> serve();
+  void use_generated_token(http::server_options& of, http::api_options& about);
   result<void> serve_health();
   void start_dashboard();
   /// Begins what `node::start` waits for.

@@ -106,7 +106,7 @@ void child_process::take(stream& s, std::string_view bytes) {
   const bool was_ready = s.lines.has_awaited();
   const std::array fields{log_field{"stream", s.name}};
   for (const std::string& line : s.lines.add(bytes))
-    if (listens(owner_, log_level::info)) log(owner_, log_level::info, line, fields);
+    if (listens(owner_, log_level::info)) log(owner_, log_level::info, line, fields, true);
   if (!was_ready && s.lines.has_awaited()) to_.on_ready();
 }
 

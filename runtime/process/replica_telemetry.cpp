@@ -68,7 +68,7 @@ bool telemetry_receiver::take(const frames::log_entry& entry) {
   for (const auto& f : entry.fields)
     std::visit([&](const auto& value) { fields.emplace_back(f.first, value); }, f.second);
   const trace_scope scope{span_from(replica_.home(), entry.trace)};
-  if (listens(replica_, entry.level)) log(replica_, entry.level, entry.text, fields);
+  if (listens(replica_, entry.level)) log(replica_, entry.level, entry.text, fields, true);
   return true;
 }
 

@@ -77,9 +77,7 @@ delivery_limiter::delivery_limiter(cell& group, const queue_options& how, cell_p
       delay_(series(
           group, how, metric_kind::histogram, "coppice_queue_delay_seconds",
           "Time from enqueueing a message, or taking it from an outbox, to its first delivery.")),
-      breaker_(new guard_rules{breaker_of(how)}) {
-  context_of(group).check_names_of(what, name_check_for(fields));
-}
+      breaker_(new guard_rules{breaker_of(how)}) {}
 
 void delivery_limiter::observe_delay(std::int64_t ms) noexcept {
   // The clock of the node that enqueued it may be ahead.

@@ -46,6 +46,14 @@ void deliver(durable<State, Es...>& from, const ref<Rs...>& to, const E& event) 
   }
 }
 
+/// Explains a call by an actor that is not durable.
+template <bool IsDurable = false>
+void deliver(detail::any_argument, detail::any_argument, detail::any_argument) {
+  static_assert(IsDurable,
+                "coppice: `deliver` needs a durable actor, a ref and an event, because it commits "
+                "the event with that actor's state: in any other actor, ask a queue instead");
+}
+
 /// Explains a call without `*this`.
 template <bool HasActor = false>
 void deliver(detail::any_argument, detail::any_argument) {

@@ -27,7 +27,6 @@ socket_core::socket_core(std::uint64_t number, std::shared_ptr<socket_profile> p
       memory_(detail::buffer_budget::of(profile_->home())) {
   if (!profile_->is_outgoing()) drain_hold_ = detail::drain_board::of(profile_->home()).hold();
   profile_->count_open(1);
-  transport_->innermost().limit_receive_buffer(profile_->receive_buffers);
 }
 
 // ---- executing the state's decisions ------------------------------------------------------------
@@ -63,7 +62,9 @@ std::function<void()> socket_core::advance(tick now) {
     }
     execute(due, payload, now);
   }
-  memory_.set(state_.allocated(), state_.pace(now), *this);
+  const std::size_t in_kernel =
+      !transport_ || state_.wants_input() ? 0 : transport_->innermost().bulk_input_bytes();
+  memory_.set(state_.allocated() + in_kernel, state_.pace(now), *this);
   answer_room_waiters();  // last, so that a stop reaches the actor before its handler returns
   return then;
 }

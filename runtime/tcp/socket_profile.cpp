@@ -141,8 +141,6 @@ socket_profile::socket_profile(detail::cell& listener, const listener_options& o
       listener_path(listener.path()),
       max_buffered_bytes(o.max_buffered_bytes),
       checks_clients(!o.tls_ca.empty()),
-      receive_buffers(std::make_shared<detail::byte_quota>(
-          max_buffered_bytes, detail::buffer_budget::of(listener.home())->receive_buffers())),
       actor_(&listener),
       open_(open_gauge(home(), listener_path)),
       tls_(o.tls_key.empty()
@@ -154,7 +152,6 @@ socket_profile::socket_profile(detail::cell& listener, const listener_options& o
 
 socket_profile::socket_profile(detail::cell& caller, const connect_options& o)
     : rules(rules_of(o, caller.home())),
-      receive_buffers(detail::buffer_budget::of(caller.home())->receive_buffers()),
       actor_(&caller),
       open_(open_gauge(home(), listener_path)),
       outgoing_tls_(outgoing_context(caller, o)) {}

@@ -58,7 +58,6 @@ class socket_profile {
   const std::string listener_path;
   const std::size_t max_buffered_bytes = 0;  ///< 0: no limit
   const bool checks_clients = false;
-  const std::shared_ptr<detail::byte_quota> receive_buffers;
 
  private:
   static inline const std::size_t default_buffered_bytes = listener_options{}.max_buffered_bytes;

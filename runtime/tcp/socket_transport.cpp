@@ -39,10 +39,6 @@ socket_transport::socket_transport(unique_fd socket, std::string peer, detail::i
   if (poller) error_ = source_.emplace(*poller, socket_.get()).failure();
 }
 
-socket_transport::~socket_transport() {
-  if (taken_quota_ > 0) quota_->give_back(taken_quota_);
-}
-
 void socket_transport::widen_send_buffer() {
   constexpr int system_default = 0;
   set_socket_option(socket_, IPPROTO_TCP, TCP_NOTSENT_LOWAT, system_default);
@@ -55,16 +51,11 @@ void socket_transport::acknowledge_input() {
 /// Linux enlarges the buffer while the input is read quickly, up to many MiB, and the peer fills it
 /// when reading pauses. A fixed size would slow down every distant peer.
 void socket_transport::check_receive_buffer() {
-  constexpr std::size_t free_bytes = std::size_t{256} * 1024;
+  constexpr int small_bytes = 256 * 1024;
   int size = 0;
   socklen_t length = sizeof size;
   ::getsockopt(socket_.get(), SOL_SOCKET, SO_RCVBUF, &size, &length);
-  const std::size_t granted = free_bytes + taken_quota_;
-  if (std::cmp_less_equal(size, granted)) return;
-  const std::size_t growth = static_cast<std::size_t>(size) - granted;
-  is_receive_buffer_fixed_ = !quota_->take(growth);
-  if (!is_receive_buffer_fixed_) taken_quota_ += growth;
-  else set_socket_option(socket_, SOL_SOCKET, SO_RCVBUF, static_cast<int>(granted / 2));  // doubled
+  has_large_receive_buffer_ = size > small_bytes;
 }
 
 /// Without an idle timeout, only the probes find a peer that has vanished. They also keep a quiet
@@ -95,8 +86,7 @@ transport::status socket_transport::read(std::string& to) {
   const status outcome = receive(got, 0);
   to.append(buffer.data(), got.size());
   const std::uint64_t before = std::exchange(received_bytes_, received_bytes_ + got.size());
-  if (received_bytes_ / max_read_bytes != before / max_read_bytes && quota_ &&
-      !is_receive_buffer_fixed_)
+  if (received_bytes_ / max_read_bytes != before / max_read_bytes && !has_large_receive_buffer_)
     check_receive_buffer();
   return outcome;
 }
@@ -159,9 +149,9 @@ bool socket_transport::has_peer_closed() const noexcept {
   return ::poll(&watched, 1, 0) > 0;
 }
 
-bool socket_transport::has_unread_input() const noexcept {
+std::size_t socket_transport::unread_bytes() const noexcept {
   int bytes = 0;
-  return ::ioctl(socket_.get(), FIONREAD, &bytes) == 0 && bytes > 0;
+  return ::ioctl(socket_.get(), FIONREAD, &bytes) == 0 ? static_cast<std::size_t>(bytes) : 0;
 }
 
 std::uint64_t socket_transport::unacknowledged_bytes() const noexcept {

@@ -25,7 +25,6 @@ class socket_transport final : public transport {
   /// The poller must outlive the transport. Without one, the transport cannot wait.
   socket_transport(unique_fd socket, std::string peer, detail::io_poller* poller,
                    std::size_t read_bytes = max_read_bytes);
-  ~socket_transport() override;
 
   status read(std::string& to) override;
   status write(std::string_view& bytes) override;
@@ -43,7 +42,10 @@ class socket_transport final : public transport {
   }
   void acknowledge_input() override;
   void widen_send_buffer() override;
-  void limit_receive_buffer(const std::shared_ptr<detail::byte_quota>& to) override { quota_ = to; }
+  std::size_t bulk_input_bytes() const noexcept override {
+    return has_large_receive_buffer_ ? unread_bytes() : 0;
+  }
+  bool has_large_receive_buffer() const noexcept { return has_large_receive_buffer_; }
 
   int descriptor() const noexcept { return socket_.get(); }
   /// Has the kernel probe a quiet peer.
@@ -52,7 +54,7 @@ class socket_transport final : public transport {
   status peek(std::optional<char>& first);
   /// Whether the peer has ended its output or reset the connection, even if input is unread.
   bool has_peer_closed() const noexcept;
-  bool has_unread_input() const noexcept;
+  bool has_unread_input() const noexcept { return unread_bytes() > 0; }
   /// Written bytes that the peer's kernel has not acknowledged. 0 if unknown.
   std::uint64_t unacknowledged_bytes() const noexcept;
   /// All that the kernel has taken, whether acknowledged or not.
@@ -64,16 +66,15 @@ class socket_transport final : public transport {
   status receive(std::span<char>& into, int flags);
   status status_after_error(direction of, std::uint64_t changes);
   void check_receive_buffer();
+  std::size_t unread_bytes() const noexcept;
 
   const unique_fd socket_;
   const std::string peer_;
   const std::size_t read_bytes_;
   std::optional<detail::io_source> source_;
-  std::shared_ptr<detail::byte_quota> quota_;
-  std::size_t taken_quota_ = 0;
   std::uint64_t written_bytes_ = 0, received_bytes_ = 0;
   int error_ = 0;
-  bool is_tcp_ = true, is_receive_buffer_fixed_ = false;
+  bool is_tcp_ = true, has_large_receive_buffer_ = false;
 };
 
 }  // namespace coppice::tcp

@@ -3,7 +3,6 @@
 
 #include <coppice/actors/detail/io_waiter_private.hpp>
 #include <coppice/actors/result.hpp>
-#include <coppice/runtime/base/byte_quota_private.hpp>
 
 #include <chrono>
 #include <cstddef>
@@ -68,8 +67,8 @@ class transport {
   virtual void acknowledge_input() {}
   /// The kernel takes as much output as it can, which it also sends after the process has ended.
   virtual void widen_send_buffer() {}
-  /// The kernel's receive buffer stops growing when that quota is used up.
-  virtual void limit_receive_buffer(const std::shared_ptr<detail::byte_quota>& /*to*/) {}
+  /// The unread input in the kernel, if that has enlarged the receive buffer. Otherwise 0.
+  virtual std::size_t bulk_input_bytes() const noexcept { return 0; }
 };
 
 /// Thread-safe. Its callbacks run on one thread, and never within the call that passes them.

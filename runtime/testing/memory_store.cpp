@@ -123,11 +123,7 @@ class memory_store::connection : public actor<store::change, store::look, detail
     requests_.push_back(std::move(request));
     if (requests_.size() == 1) schedule_step();
   }
-  void schedule_step() {
-    const auto most = static_cast<std::uint64_t>(to_->options.max_latency.count());
-    if (most == 0) send(self(), detail::store_step{});
-    else send_after(milliseconds{random_() % (most + 1)}, detail::store_step{});
-  }
+  void schedule_step() { send(self(), detail::store_step{}); }
   /// Executes the request, or delivers its reply. True: it is finished.
   template <class Request>
   bool step(pending<Request>& request) {
@@ -254,8 +250,9 @@ void memory_store::attach(coppice::system& home, const std::string& node) {
   for (std::size_t i = 0; i < state_->shards.size(); ++i) {
     const std::string id = has_shards ? "coppice.store." + std::to_string(i) : "coppice.store";
     const spawn_options how{.id = id, .capacity = detail::lane::max_capacity};
-    if (const std::optional<store_batching>& batching = state_->options.batching)
-      engines.emplace_back(home.spawn<batching_connection>(how, state_, i, node, *batching));
+    if (const memory_store_options& of = state_->options; of.batching || of.max_latency.count() > 0)
+      engines.emplace_back(home.spawn<batching_connection>(how, state_, i, node,
+                                                           of.batching.value_or(store_batching{})));
     else engines.emplace_back(home.spawn<connection>(how, state_, i, node));
   }
   detail::durable_registry& registry = detail::durable_registry::of(core);

@@ -40,7 +40,8 @@ struct memory_store_options {
   /// One reply to a commit in so many is lost, and the commit is sent again. 0: none is.
   std::uint32_t lose_one_reply_in = 0;
   /// Sends requests in batches, with the code of a real node. Latency then applies to each batch,
-  /// and after a lost reply all batches in flight are sent again.
+  /// and after a lost reply all batches in flight are sent again. A store with a `max_latency`
+  /// always batches.
   std::optional<store_batching> batching{};
   /// 1 to 16, as with `shards` in [store]. See `memory_store::shard_outage`.
   std::size_t shards = 1;

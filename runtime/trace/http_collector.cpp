@@ -30,16 +30,12 @@ class http_collector final : public collector {
     reply got;
     prepare(json, got.body);
     curl_multi_add_handle(multi_.get(), easy_.get());
-    CURLcode outcome = run(give_up);
-    if (libcurl::is_early_response(easy_.get(), outcome)) outcome = CURLE_OK;
+    const CURLcode outcome = run(give_up);
     got.status = static_cast<unsigned>(libcurl::response_status(easy_.get()));
     curl_off_t retry_after = 0;
     curl_easy_getinfo(easy_.get(), CURLINFO_RETRY_AFTER, &retry_after);
     got.retry_after_seconds = retry_after;
     curl_multi_remove_handle(multi_.get(), easy_.get());
-    // libcurl would reuse an HTTP/2 connection that has gone silent. The multi handle owns it.
-    if (outcome == CURLE_OPERATION_TIMEDOUT)
-      if (auto fresh = libcurl::make_multi()) multi_ = std::move(fresh);
     if (outcome == CURLE_ABORTED_BY_CALLBACK)
       return error{errc::stopped, "it has not answered before the node's shutdown"};
     if (outcome != CURLE_OK) return error{errc::unreachable, curl_easy_strerror(outcome)};

@@ -248,8 +248,10 @@ std::uint32_t actor_session::next_correlation() noexcept {
 bool actor_session::await(std::uint32_t correlation, request* x) noexcept {
   std::lock_guard lock{mutex_};
   const bool is_full = pending_.size() - one_way_pending_ >= with_.options.limits.pending_asks;
-  if (closed() || (is_full && !x->one_way) || !pending_.emplace(correlation, x).second)
-    return false;
+  // The runtime's own requests and probes are bounded by their senders, and must not be locked out.
+  const bool is_exempt =
+      x->one_way || !x->type->event || x->type->event->priority == detail::never_shed;
+  if (closed() || (is_full && !is_exempt) || !pending_.emplace(correlation, x).second) return false;
   one_way_pending_ += x->one_way ? 1 : 0;
   return true;
 }

@@ -38,15 +38,19 @@ void put_unresolved(writer& to, std::uint32_t correlation, errc code, std::strin
   to.text(why);
 }
 
-void put_table_entry(detail::writer& to, const event_type& event, bool is_allowed,
-                     const std::string& names) {
-  const std::string shape = event.wire ? detail::readable_shape(event.wire->write_shape) : "";
-  to.array(names.empty() ? 4 : 5);
+constexpr std::size_t table_entry_fields = 6;
+
+void put_table_entry(detail::writer& to, const event_type& event, bool is_allowed) {
+  const detail::schema* const own = event.wire ? &event.wire->fields().readable() : nullptr;
+  const detail::schema* const reply =
+      event.wire && event.wire->reply_fields ? &event.wire->reply_fields() : nullptr;
+  to.array(table_entry_fields);
   to.text(event.wire_name);
-  to.text(shape);
-  to.text(event.wire && event.wire->reply_shape ? event.wire->reply_shape() : std::string{});
+  to.text(own ? std::string_view{own->shape} : "");
+  to.text(reply ? std::string_view{reply->shape} : "");
   to.boolean(is_allowed);
-  if (!names.empty()) to.text(names);
+  to.text(own ? std::string_view{own->names} : "");
+  to.text(reply ? std::string_view{reply->names} : "");
 }
 
 }  // namespace
@@ -318,9 +322,7 @@ void actor_session::announce(lane on, std::uint32_t correlation, const cell_ptr&
   to.unsigned_integer(handle);
   to.unsigned_integer(who->number());
   to.array(table.size());
-  for (std::size_t i = 0; i < table.size(); ++i)
-    put_table_entry(to, *table[i], allowed[i],
-                    detail::context_of(with_.home).names_of(*table[i]).readable_names);
+  for (std::size_t i = 0; i < table.size(); ++i) put_table_entry(to, *table[i], allowed[i]);
   if (send_owed(on, to.bytes()) == outlet::outcome::too_large)
     say_unresolved(on, correlation, errc::limit,
                    "its table of events takes more bytes than limits.message_bytes");
@@ -341,15 +343,15 @@ bool actor_session::on_resolved(reader& from) {
   bool good = true;
   for (std::size_t i = 0; good && i < events; ++i) {
     std::size_t fields = 0;
-    std::string_view name, shape, reply, names;
+    std::string_view name, shape, reply, names, reply_names;
     bool allowed = false;
-    good = from.array(fields) && (fields >= 4 || from.fail("an event has too few fields")) &&
-           from.text(name) && from.text(shape) && from.text(reply) && from.boolean(allowed);
-    if (reader rest = from; fields > 4) rest.text(names);
-    good = good && skip_rest(from, fields - 4);
+    good = from.array(fields) &&
+           (fields == table_entry_fields || from.fail("an event has the wrong number of fields")) &&
+           from.text(name) && from.text(shape) && from.text(reply) && from.boolean(allowed) &&
+           from.text(names) && from.text(reply_names);
     if (good)
-      n->table.push_back(
-          {std::string{name}, std::string{shape}, std::string{reply}, allowed, std::string{names}});
+      n->table.push_back({std::string{name}, std::string{shape}, std::string{reply}, allowed,
+                          std::string{names}, std::string{reply_names}});
   }
   cell_ptr who;
   {

@@ -9,12 +9,13 @@
 #include <boost/asio/steady_timer.hpp>
 
 #include <functional>
-#include <optional>
+#include <list>
 #include <string>
+#include <vector>
 
 namespace coppice::wire {
 
-/// Accepts connections at one address, on the thread that runs `io`.
+/// Accepts connections at one address, or at all addresses of a name, on the thread that runs `io`.
 class listener {
  public:
   struct events {
@@ -33,6 +34,8 @@ class listener {
   /// May wait for a look-up of the host. A file left by a Unix socket that nobody listens at any
   /// more is replaced; the new one is its owner's alone.
   result<void> open(const std::string& address);
+  /// The same for the addresses `found` of that name.
+  result<void> open(const std::string& address, const std::vector<socket_address>& found);
   /// Begins to accept.
   void run();
   /// Refuses further clients, and accepts those that have connected. `close` would reset them, and
@@ -40,20 +43,25 @@ class listener {
   void refuse_new();
   void close() noexcept;
 
-  /// With the port that was found.
+  /// The first one, with the port that was found.
   const std::string& address() const noexcept { return address_; }
 
  private:
-  result<void> bind_to(const socket_address& where);
-  void wait();
-  void accept_some();
-  /// Returns `errno`, or 0.
-  int accept_one();
+  struct endpoint {
+    boost::asio::posix::stream_descriptor socket;
+    bool is_waiting = false;
+  };
+
+  /// These two return `errno`, or 0.
+  int bind_to(const socket_address& where);
+  int accept_one(endpoint& at);
+  void wait(endpoint& at);
+  void accept_some(endpoint& at);
   void back_off(int code);
 
   boost::asio::io_context& io_;
   events to_;
-  std::optional<boost::asio::posix::stream_descriptor> socket_;
+  std::list<endpoint> all_;
   boost::asio::steady_timer rest_;
   std::string address_, path_;
   unsigned long inode_ = 0;

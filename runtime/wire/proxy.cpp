@@ -209,6 +209,15 @@ proxy::way_for& proxy::way(const event_type& event) {
         differ("the reply to",
                detail::cannot_read(detail::readable_shape(event.wire->write_reply_shape),
                                    found->reply_shape, true));
+      const auto compare_names = [&](std::string_view part, detail::stored_schema theirs,
+                                     const detail::schema& own) {
+        if (std::string moved = detail::moved_field(theirs, own); w.why.empty() && !moved.empty())
+          differ(part, std::move(moved));
+      };
+      compare_names("the event", {found->shape, found->names}, event.wire->fields());
+      if (event.wire->reply_fields)
+        compare_names("the reply to", {found->reply_shape, found->reply_names},
+                      event.wire->reply_fields());
       if (w.why.empty() && !found->allowed) {
         w.refused = errc::denied;
         w.why = "this node may not send " + std::string{event.wire_name} + " to that actor";
@@ -223,22 +232,15 @@ proxy::way_for& proxy::way(const event_type& event) {
   return ways_.emplace_back(std::move(w));
 }
 
-/// For an event whose shapes agree: refuses it if a field has moved, and notes appended ones.
+/// For an event whose shapes agree: notes the fields that the other node lacks.
 void proxy::note_schema(way_for& w) const {
   const table_entry& theirs = table_[w.index];
-  detail::field_name_check own = detail::context_of(*cell_).names_of(*w.event);
-  if (const std::string moved = own.conflict ? own.conflict(theirs.shape, theirs.names) : "";
-      !moved.empty()) {
-    w.refused = errc::unknown_event;
-    w.why = "the two nodes disagree about the event " + theirs.name + ": " + moved;
-    return;
-  }
   std::string shape = w.event->wire->shape();
   // The bytes of a ref mean something in this session only.
   if (!detail::has_unknown_parts(theirs.shape, shape) || shape.find('r') != std::string::npos)
     return;
   w.shape = std::move(shape);
-  w.names = std::move(own.names);
+  w.names = w.event->wire->fields().names;
 }
 
 /// Writes the event and its route. A message from a newer build keeps its original bytes.

@@ -30,7 +30,7 @@ struct table_entry {
   std::string shape;
   std::string reply_shape;
   bool allowed = false;
-  std::string names{};  ///< hashes of its field names, if that node has a queue of it
+  std::string names{}, reply_names{};  ///< see `stored_schema`
 };
 
 /// The actor that a proxy represents. Shared by the proxy's cell, permanently, and by writers of

@@ -2,6 +2,7 @@
 #include <coppice/runtime/wire/revocation_list_private.hpp>
 
 #include <coppice/runtime/wire/files_private.hpp>
+#include <coppice/runtime/wire/pem_file_private.hpp>
 
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -32,17 +33,14 @@ result<revocation_list> revocation_list::read(const std::filesystem::path& file)
                  "the revocation list cannot be read; `coppice cert revoke DIRECTORY` creates one",
                  {},
                  text.error().why()};
-  const bio_ptr source{BIO_new_mem_buf(text->data(), static_cast<int>(text->size()))};
+  const auto blocks = pem_blocks_in(*text, "X509 CRL", file);
+  if (!blocks) return blocks.error();
+  const bio_ptr source{BIO_new_mem_buf(blocks->text.data(), static_cast<int>(blocks->text.size()))};
   revocation_list all;
   while (list_ptr one{PEM_read_bio_X509_CRL(source.get(), nullptr, nullptr, nullptr)})
     all.lists_.push_back(std::move(one));
   ERR_clear_error();
-  // OpenSSL skips a list whose first line is damaged, and stops at any other damage.
-  constexpr std::string_view marker = "X509 CRL";
-  std::size_t markers = 0;
-  for (auto at = text->find(marker); at != std::string::npos; at = text->find(marker, at + 1))
-    ++markers;
-  if (all.lists_.empty() || markers != 2 * all.lists_.size())
+  if (all.lists_.empty() || blocks->count != all.lists_.size())
     return error{
         errc::failed,
         file.string() + " is damaged, or is not a revocation list in PEM form; copy it again"};

@@ -29,7 +29,7 @@ void write_mark(detail::writer& to, const detail::call_mark& mark, const detail:
   to.unsigned_integer(mark.number);
   to.unsigned_integer(mark.oldest);
   to.unsigned_integer(mark.after);
-  to.unsigned_integer(mark.after_one_way);
+  to.boolean(mark.follows_one_way);
   if (fields == call_fields) return;
   to.text(mark.lane);
   to.unsigned_integer(mark.event);
@@ -60,7 +60,7 @@ bool read_mark(detail::reader& from, route& into) {
   if (!from.array(fields)) return false;
   if (fields < call_fields) return from.fail("a call's number has too few fields");
   if (!from.unsigned_integer(mark.number) || !from.unsigned_integer(mark.oldest) ||
-      !from.unsigned_integer(mark.after) || !from.unsigned_integer(mark.after_one_way))
+      !from.unsigned_integer(mark.after) || !from.boolean(mark.follows_one_way))
     return false;
   if (fields < partition_fields) return skip_rest(from, fields - call_fields);
   if (!from.text(mark.lane) || !from.unsigned_integer(mark.event) || !from.text(mark.key))

@@ -2,6 +2,7 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/wire/files_private.hpp>
 #include <coppice/runtime/wire/handshake.hpp>
+#include <coppice/runtime/wire/pem_file_private.hpp>
 #include <coppice/runtime/wire/tls_context_private.hpp>
 #include <coppice/runtime/wire/tls_expiry_private.hpp>
 #include <coppice/runtime/wire/tls_system_trust_private.hpp>
@@ -33,14 +34,16 @@ error unusable(const std::string& what) { return error{errc::failed, what}; }
 result<std::vector<certificate_ptr>> certificates_in(const std::string& path) {
   const auto text = read_whole(path);
   if (!text) return text.error();
-  const bio_ptr source{BIO_new_mem_buf(text->data(), static_cast<int>(text->size()))};
+  const auto blocks = pem_blocks_in(*text, "CERTIFICATE", path);
+  if (!blocks) return blocks.error();
+  const bio_ptr source{BIO_new_mem_buf(blocks->text.data(), static_cast<int>(blocks->text.size()))};
   std::vector<certificate_ptr> found;
   ERR_clear_error();
   while (certificate_ptr one{PEM_read_bio_X509(source.get(), nullptr, nullptr, nullptr)})
     found.push_back(std::move(one));
-  const bool at_end = ERR_GET_LIB(ERR_peek_last_error()) == ERR_LIB_PEM &&
-                      ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
-  if (!at_end) return unusable(path + " is damaged: " + openssl_error());
+  if (found.size() != blocks->count)
+    return unusable(path + " is damaged in its certificate " + std::to_string(found.size() + 1) +
+                    ": " + openssl_error());
   ERR_clear_error();
   if (found.empty()) return unusable(path + " holds no certificate in PEM form");
   return found;

@@ -253,7 +253,7 @@ placement_shell::stop_work keyed_group::router::prepare_stop() {
   const auto is_moving = [this](const known_queue& q) {
     return rules().route(q.first, now()).what == placement::destination::kind::moving;
   };
-  return (leaving_ && !moves_.empty()) || is_receiving || held_events_ + ledger_->one_way > 0 ||
+  return (leaving_ && !moves_.empty()) || is_receiving || held_.size() + ledger_->one_way > 0 ||
                  ((leaving_ || !runs_here_) && group_.cell_->depth() > 0) ||
                  std::ranges::any_of(queues_, is_moving)
              ? messages

@@ -4,6 +4,7 @@
 
 #include <coppice/actors/detail/cause_kind.hpp>
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 
 #include <algorithm>
@@ -12,21 +13,20 @@
 namespace coppice::detail {
 
 void keyed_group::router::wait(routed_request&& x) {
-  constexpr std::size_t most_waiting = 60'000;
   const auto refuse_as_full = [&](std::string why, cause_kind kind = cause_kind::none) {
     record_failure({failure_type::refusal, *group_.cell_, why});
     give_up(std::move(x), errc::overloaded, cause_of_kind(kind, std::move(why), group_.path()));
   };
   // One that has returned needs its retry, and its memory was in use already.
-  if (!x.call->has_number() && deadlines_.size() >= most_waiting)
-    return refuse_as_full(std::to_string(most_waiting) +
+  if (!x.call->has_number() && deadlines_.size() >= host_wait::capacity)
+    return refuse_as_full(std::to_string(host_wait::capacity) +
                           " requests are already waiting for a node: " + why_none(x.call->key()));
-  if (!x.call->has_number() && !budget_.fits(*x.what))
-    return refuse_as_full(budget_.refusal_of(*x.what), budget_.kind_of_refusal(*x.what));
+  if (!x.call->has_number() && !held_.bytes.fits(*x.what))
+    return refuse_as_full(held_.bytes.refusal_of(*x.what), held_.bytes.kind_of_refusal(*x.what));
   const std::shared_ptr<pending_ask> call = x.call;
   call->note_wait();
-  wait_budget::share weight = budget_.take(weight_of(*x.what));
-  enqueue(call->key(), call->order(), {std::move(x), nullptr, now(), std::move(weight)});
+  wait_budget::share weight = held_.bytes.take(weight_of(*x.what));
+  enqueue(call->key(), call->order(), {std::move(x), nullptr, std::move(weight)});
 }
 
 void keyed_group::router::enqueue(const std::string& key, std::uint64_t order, waiting_message x) {
@@ -43,9 +43,14 @@ void keyed_group::router::enqueue(const std::string& key, std::uint64_t order, w
 }
 
 /// Most reasons for a wait end with an event for the key. The others are found by these retries.
+/// Without a host, a wait can last for days, and ends with a new view.
 void keyed_group::router::plan_retry(known_queue& q) {
   const auto& [order, first] = *q.second.messages.begin();
-  const tick backoff = first.event ? 0 : first.call->backoff_until();
+  const bool has_no_host =
+      first.event && rules().route(q.first, now()).what == placement::destination::kind::no_host;
+  const tick backoff = has_no_host   ? now() + longest_wait.count()
+                       : first.event ? 0
+                                     : first.call->backoff_until();
   const tick at = backoff > now()
                       ? backoff
                       : now() + pause_after(routing_backoff, ++q.second.rounds, random_()).count();
@@ -56,23 +61,18 @@ void keyed_group::router::plan_retry(known_queue& q) {
 /// False: it keeps waiting.
 bool keyed_group::router::serve_event(const std::string& key, std::uint64_t order,
                                       waiting_message& x) {
-  using enum placement::destination::kind;
-  const placement::destination to = rules().route(key, now());
-  if (to.what != no_host) host_seen_at_ = now();
-  if (is_refusing() ||
-      (to.what == no_host && now() - std::max(x.since, host_seen_at_) >= event_wait_for_host_ms))
-    discard(x.event, dead_letter_reason::stopped, *group_.cell_);
+  if (is_refusing()) discard(x.event, dead_letter_reason::stopped, *group_.cell_);
   else if (group_.cell_->state() == cell_state::stopping ||
            !send_event(key, x.event, order, x.was_held))
     return false;
-  held_reserve_.settle(--held_events_, max_held_events);
+  held_.remove();
   return true;
 }
 
 /// Sends the one-way messages behind each window after those in it. They have no ids, and so need
 /// no acknowledgements. Returns whether any are left for a host.
 bool keyed_group::router::release_held_events() {
-  if (held_events_ == 0 || !durable_) return false;
+  if (held_.size() == 0 || !durable_) return false;
   for (auto& [key, q] : queues_) {
     const std::optional<std::size_t> place = pending_->place_of(key);
     for (auto& all = q.messages; place && !all.empty() && all.begin()->second.event;
@@ -80,11 +80,11 @@ bool keyed_group::router::release_held_events() {
       node* const x = all.begin()->second.event;
       if (*place == placement::here) group_.serve(std::string{key}, x, true);
       else forward_event(x, static_cast<std::uint32_t>(*place), true);
-      held_reserve_.settle(--held_events_, max_held_events);
+      held_.remove();
     }
   }
   serve_all();
-  return held_events_ > 0 && !rules().candidates().empty();
+  return held_.size() > 0 && !rules().candidates().empty();
 }
 
 /// A request fails just before its caller's deadline, so that the caller learns the reason.

@@ -97,12 +97,10 @@ void keyed_group::router::take(std::string&& key, node* x, forwarding how) {
 
 void keyed_group::router::take_event(std::string&& key, node* x, bool was_held) {
   if (!is_waiting(key) && send_event(key, x, ++order_, was_held)) return;
-  if (!budget_.fits(weight_of(*x)) ||
-      (held_events_ >= max_held_events && !held_reserve_.admits(*group_.cell_->home().reserve, *x)))
-    return discard(x, dead_letter_reason::overflow, *group_.cell_);
-  ++held_events_;
+  auto weight = held_.add(x);
+  if (!weight) return;
   was_held = was_held || rules().route(key, now()).what != route_kind::send;
-  enqueue(key, ++order_, {{}, x, now(), budget_.take(weight_of(*x)), was_held});
+  enqueue(key, ++order_, {{}, x, std::move(*weight), was_held});
 }
 
 /// Returns false if the message has to wait.
@@ -164,7 +162,7 @@ moving_item keyed_group::router::adopt(const std::string& key, request* x) {
   ask.call = std::make_shared<pending_ask>(pending_, key, order_, context_.node, x->mark());
   ask.call->tells_key();
   ask.call->note_wait();
-  enqueue(key, order_, {std::move(ask), nullptr, now()});
+  enqueue(key, order_, {std::move(ask)});
   return placeholder;
 }
 
@@ -242,7 +240,7 @@ group_state keyed_group::router::state() const {
   group_state s;
   for (std::size_t i = 0; i < ledger_->in_hand.size(); ++i)
     (i == placement::here ? s.in_hand : s.elsewhere) += ledger_->in_hand[i];
-  s.waiting = static_cast<std::uint32_t>(deadlines_.size() + held_events_);
+  s.waiting = static_cast<std::uint32_t>(deadlines_.size() + held_.size());
   moves_.describe(s);
   ledger_->describe(s);
   return s;

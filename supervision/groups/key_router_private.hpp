@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/actors/detail/mailbox_reserve_private.hpp>
-#include <coppice/actors/detail/wait_budget.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/replicas.hpp>
@@ -86,7 +84,6 @@ class keyed_group::router final : placement_shell::owner {
   /// A request, or a one-way message.
   struct waiting_message : routed_request {
     node* event = nullptr;
-    tick since = 0;
     wait_budget::share weight{};
     bool was_held = true;  ///< false: only earlier messages to the same host have delayed it
   };
@@ -171,10 +168,7 @@ class keyed_group::router final : placement_shell::owner {
   std::map<std::pair<tick, std::uint64_t>, known_queue*> retries_;  ///< one for each queue
   /// The waiting requests, by deadline and order.
   std::map<std::pair<tick, std::uint64_t>, known_queue*> deadlines_;
-  std::size_t held_events_ = 0;  ///< the one-way messages in `queues_`
-  reserve_share held_reserve_;
-  wait_budget budget_{*group_.cell_};
-  tick host_seen_at_ = 0;  ///< when a waiting one-way message last had a host
+  host_wait held_{*group_.cell_};  ///< counts the one-way messages in `queues_`
   tick last_one_way_at_ = -placement::poll_ms;  ///< for a durable key, from another node
   tick scan_at_ = 0;  ///< when to look for actors that run on the wrong node; zero: never
   tick review_at_ = 0;  ///< when to look at the moves again; zero: never

@@ -68,7 +68,7 @@ bool keyed_group::hold(entry& e, node* x, bool was_held) {
   // A pause that is full ends instead, and the messages of a transfer do not count.
   if (!has_room && !was_held && !e.is_paused && !blocked_.contains(*e.key) &&
       !(weight_of(*x) == 0 && e.actor->has_elastic_mailbox() &&
-        held.reserve.admits(*cell_->home().reserve, *x))) {
+        held.reserve.admits(*e.actor, *x))) {
     refuse(x, errc::overloaded,
            "too many events are already waiting for an actor that is starting or ending");
     return true;

@@ -10,17 +10,6 @@ bool node_context::has_role(const std::string& role) const {
   return role.empty() || !roles || std::find(roles->begin(), roles->end(), role) != roles->end();
 }
 
-void node_context::check_names_of(const event_type& event, field_name_check check) {
-  const std::lock_guard lock{mutex_};
-  name_checks_[canonical_id(*event.id)] = std::move(check);
-}
-
-field_name_check node_context::names_of(const event_type& event) {
-  const std::lock_guard lock{mutex_};
-  const auto found = name_checks_.find(canonical_id(*event.id));
-  return found == name_checks_.end() ? field_name_check{} : found->second;
-}
-
 void node_context::note_child(const actor_type& type) {
   if (last_child_.load(std::memory_order_relaxed) == &type) return;
   const std::lock_guard lock{mutex_};

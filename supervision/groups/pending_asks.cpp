@@ -109,7 +109,7 @@ void pending_ask::goes_to(std::size_t place, std::uint64_t number, tick now, boo
   }
   mark_.oldest = state.open.front();
   mark_.after = id_before(state.open, mark_.number);
-  mark_.after_one_way = id_before(state.open_one_way, mark_.number);
+  mark_.follows_one_way = id_before(state.open_one_way, mark_.number) != 0;
   require(state.in_flight == 0 || state.at == place || !pending_->keeps_order,
           "a key's requests are at two nodes");
   state.broken = false;

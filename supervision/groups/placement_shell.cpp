@@ -23,11 +23,6 @@ constexpr std::int64_t hand_over_deadline_ms = 600'000;
 
 }  // namespace
 
-void discard(node* event, dead_letter_reason why, const cell& group) noexcept {
-  group.home().dead(why, *event, &group);
-  destroy(event);
-}
-
 class placement_shell::stop_delay final : public attachment {
  public:
   explicit stop_delay(placement_shell& shell) : shell_(shell) {}

@@ -3,6 +3,7 @@
 
 #include <coppice/actors/ask.hpp>
 #include <coppice/supervision/groups/group_members_private.hpp>
+#include <coppice/supervision/groups/host_wait_private.hpp>
 #include <coppice/supervision/groups/placement_private.hpp>
 
 #include <cstddef>
@@ -14,14 +15,6 @@
 #include <vector>
 
 namespace coppice::detail {
-
-/// The limit of one group's one-way messages that wait for a node.
-inline constexpr std::size_t max_held_events = 60'000;
-/// How long such a message waits if the group has no host at all.
-inline constexpr tick event_wait_for_host_ms = 10'000;
-
-/// Makes a one-way message a dead letter of `group`.
-void discard(node* event, dead_letter_reason why, const cell& group) noexcept;
 
 /// Runs a group's `placement`, on the group's thread: gives it the time, announces its state, and
 /// exchanges checks and reports with the other nodes.

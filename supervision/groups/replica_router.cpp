@@ -182,24 +182,43 @@ void group::router::tell_if_empty() {
 // ---- one-way events -----------------------------------------------------------------------------
 
 void group::router::route_event(node* event) {
-  bool sent = false;
-  for (std::size_t i = 0; event->type->copy && i < copies(); ++i)
-    if (cell* x = replicas_.at(i)) {
-      const trace_scope as_the_original{span_of(*event)};
-      x->send(event->type->copy(event));
-      sent = true;
-    }
-  if (sent) return destroy(event);
-  if (held_events_.empty() && try_route(event)) return;
-  if (registry_ && copies() == 0 && event->type->event->wire && !event->type->copy) hold(event);
+  const bool can_leave = registry_ && event->type->event->wire;
+  if (event->type->copy) {
+    bool is_sent = false;
+    for (std::size_t i = 0; i < copies(); ++i)
+      if (cell* const x = replicas_.at(i)) {
+        const trace_scope as_the_original{span_of(*event)};
+        x->send(event->type->copy(event));
+        is_sent = true;
+      }
+    if (!can_leave || forwarding_of(*event) != forwarding::none)
+      return is_sent ? destroy(event) : discard(event, dead_letter_reason::stopped, *group_.cell_);
+  }
+  const bool is_for_others = can_leave && (event->type->copy || copies() == 0);
+  if ((held_events_.empty() || !is_for_others) && try_route(event)) return;
+  if (is_for_others) hold(event);
   else discard(event, dead_letter_reason::stopped, *group_.cell_);
+}
+
+/// For an event with `to_all`. False: it has to wait for the hosts.
+bool group::router::send_to_other_hosts(node* event) {
+  if (!placed_.rules().knows_hosts() || (elsewhere_.empty() && copies() == 0)) return false;
+  for (const remote_group& r : elsewhere_) {
+    const trace_scope as_the_original{span_of(*event)};
+    node* const copy = event->type->copy(event);
+    mark_forwarded(*copy, false);
+    placed_.group_on(1 + r.at.node)->send(copy);
+  }
+  destroy(event);
+  return true;
 }
 
 /// If no replica is running, the event waits in the mailbox of one that is restarting.
 bool group::router::try_route(node* event, bool is_moved) {
+  if (event->type->copy) return send_to_other_hosts(event);
   refresh_candidates();
   for (candidate& c : all_) c.most = 0;
-  std::size_t to = choose_for(event->type->event->wire && copies() == 0 && !event->type->copy);
+  std::size_t to = choose_for(event->type->event->wire && copies() == 0);
   for (std::size_t i = 0; to == no_candidate && i < copies(); ++i)
     if (replicas_.at(i)) to = i;
   if (to == no_candidate) return false;
@@ -232,7 +251,7 @@ void group::router::came_back(const routed_request& x, std::size_t from_place) {
     if (place_of(r) != from_place) continue;
     r.backoff_until = now + pause_after(refusal_backoff, ++r.refusals, random_()).count();
   }
-  wait_queue_.add({x, x.what->until - 1, may_leave(*x.what), budget_.take(weight_of(*x.what))},
+  wait_queue_.add({x, x.what->until - 1, may_leave(*x.what), held_.bytes.take(weight_of(*x.what))},
                   replica_queue::rank::returned);
   serve();
 }

@@ -3,7 +3,6 @@
 
 #include <coppice/actors/detail/admission_control.hpp>
 #include <coppice/actors/detail/cause_kind.hpp>
-#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/supervision/groups/detail/balancer.hpp>
 #include <coppice/supervision/groups/forwarded_ask_private.hpp>
 #include <coppice/supervision/groups/placement_shell_private.hpp>
@@ -55,16 +54,17 @@ class group::router final : placement_shell::owner, transfers::owner {
     bool is_bypassed = false;
   };
 
-  /// A one-way message on a node that has no replicas, and knows no other node that has.
+  /// A one-way message on a node that has no replicas, and knows no other node that has. Or one for
+  /// all replicas, on a node that does not know the other hosts yet.
   struct held_event {
     node* event;
-    tick due;
     wait_budget::share weight;
   };
 
   void on_placement(const std::vector<listed_key>*) override { serve(); }
   /// `is_moved`: another mailbox has accepted it, so the limits no longer apply.
   bool try_route(node* event, bool is_moved = false);
+  bool send_to_other_hosts(node* event);
 
   /// A request is not forwarded if it came from another node, or if its event has no wire name.
   static bool may_leave(const request& x) { return !x.remote && x.type->event->wire; }
@@ -123,9 +123,8 @@ class group::router final : placement_shell::owner, transfers::owner {
   bool told_empty_ = false;
   std::minstd_rand random_;
   replica_queue wait_queue_;
-  wait_budget budget_{*group_.cell_};
+  host_wait held_{*group_.cell_};
   std::deque<held_event> held_events_;
-  reserve_share held_reserve_;
   placement_shell placed_;
   transfers transfers_{*group_.cell_, placed_, *this};
   std::optional<hand_over> pauses_;  ///< of the replicas, once the group is told to stop

@@ -50,36 +50,26 @@ void group::router::wait_for_replica(request* x) {
     return refuse(x, errc::overloaded,
                   std::to_string(max_queued_requests) +
                       " requests are already waiting for a replica: " + why_none());
-  if (!budget_.fits(*x))
-    return refuse(x, errc::overloaded, budget_.refusal_of(*x), budget_.kind_of_refusal(*x));
+  if (!held_.bytes.fits(*x))
+    return refuse(x, errc::overloaded, held_.bytes.refusal_of(*x), held_.bytes.kind_of_refusal(*x));
   if (priority == priority_level::optional) admission_.on_backlog();
   if (wait_queue_.empty()) unchanged_since_ = now;
   // The speed of a pool that still grows predicts nothing.
   if (now - unchanged_since_ >= 2 * pool_sizer::growth_interval) admission_.on_wait();
   const bool is_limited = admission_.max_wait() > 0 && priority != never_shed;
   const tick due = is_limited ? std::min(x->until - 1, now + admission_.max_wait()) : x->until - 1;
-  wait_queue_.add({{x}, due, may_leave(*x), budget_.take(weight_of(*x))}, rank);
+  wait_queue_.add({{x}, due, may_leave(*x), held_.bytes.take(weight_of(*x))}, rank);
   serve();
 }
 
 void group::router::hold(node* event) {
-  if (!budget_.fits(weight_of(*event)) ||
-      (held_events_.size() >= max_held_events &&
-       !held_reserve_.admits(*group_.cell_->home().reserve, *event)))
-    return discard(event, dead_letter_reason::overflow, *group_.cell_);
-  held_events_.push_back(
-      {event, group_.cell_->now() + event_wait_for_host_ms, budget_.take(weight_of(*event))});
+  if (auto weight = held_.add(event)) held_events_.push_back({event, std::move(*weight)});
   set_alarm();
 }
 
 void group::router::serve_held_events() {
-  for (; !held_events_.empty(); held_events_.pop_front()) {
-    const held_event& first = held_events_.front();
-    if (try_route(first.event)) continue;
-    if (first.due > group_.cell_->now()) break;
-    discard(first.event, dead_letter_reason::stopped, *group_.cell_);
-  }
-  held_reserve_.settle(held_events_.size(), max_held_events);
+  for (; !held_events_.empty() && try_route(held_events_.front().event); held_events_.pop_front())
+    held_.remove();
 }
 
 void group::router::serve() {

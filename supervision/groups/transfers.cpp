@@ -74,7 +74,7 @@ class moved_sender final : public answer_sink {
 
 moving_codec codec_of(const event_type& event) noexcept {
   if (!event.wire) return {};
-  return {&event, event.wire->shape, event.wire->encode, event.wire->decode_event};
+  return {&event, event.wire->fields, event.wire->encode, event.wire->decode_event};
 }
 
 void drop_items(const moving_items& all, const cell& group, dead_letter_reason why) noexcept {
@@ -91,7 +91,8 @@ std::optional<moving_item> unpack(const transfer_item& x, const transfer_page& p
   const tick ms = std::clamp<tick>(x.ms, -longest_wait.count(), longest_wait.count());
   moving_item made{x.kind, nullptr, x.name, group.now() + ms, x.number};
   if (x.kind != moved_kind::message && x.kind != moved_kind::timer) return made;
-  if (codec.event && !cannot_read(codec.shape(), x.shape, true)) {
+  if (codec.event && !cannot_read(codec.fields().shape, x.shape, true) &&
+      moved_field({x.shape, x.names}, codec.fields()).empty()) {
     const trace_scope scope{
         group.home().traces->resume(unpack_context(x.trace), span_kind::server)};
     ref_table table{x.shape.contains('r') ? page.refs : std::vector<ref<>>{}};
@@ -202,7 +203,8 @@ std::size_t transfers::pack(const std::string& key, moving_items& from, moving_i
         item.number = mark.number;
       }
       item.event = name_in_transfer(*codec.event);
-      item.shape = codec.shape();
+      item.shape = codec.fields().shape;
+      item.names = codec.fields().names;
       if (const trace_span* const span = span_of(*x.message); span && span->has_context()) {
         trace_context context = span->context();
         context.deferral = span->origin.deferral;
@@ -210,7 +212,7 @@ std::size_t transfers::pack(const std::string& key, moving_items& from, moving_i
       }
     }
     bytes += bytes_per_item + key.size() + item.name.size() + item.event.size() +
-             item.shape.size() + item.trace.size() + item.fields.size();
+             item.shape.size() + item.names.size() + item.trace.size() + item.fields.size();
     page.items.push_back(std::move(item));
     sent.splice(sent.end(), from, from.begin());
   }

@@ -4,7 +4,6 @@
 #include <doctest/doctest.h>
 
 using coppice::detail::reserve_ledger;
-using verdict = reserve_ledger::verdict;
 
 namespace {
 
@@ -14,6 +13,8 @@ const int first = 0, second = 0;
 reserve_ledger with_limit(std::uint64_t bytes) {
   reserve_ledger made;
   made.set_limit(bytes);
+  made.open(&first, {"/first", 1});
+  made.open(&second, {"/second", 2});
   return made;
 }
 
@@ -21,52 +22,49 @@ reserve_ledger with_limit(std::uint64_t bytes) {
 
 TEST_CASE("all lists share the reserve's bytes") {
   reserve_ledger reserve = with_limit(1'000);
-  reserve.add(&first, 900, 0);
-  CHECK(reserve.judge(&second, 100, 0) == verdict::admitted);
-  CHECK(reserve.judge(&second, 101, 0) == verdict::used_up);
-  CHECK_FALSE(reserve.settle(&first, capacity, capacity, 1));
-  CHECK(reserve.judge(&second, 1'000, 1) == verdict::admitted);
+  reserve.add(&first, 900);
+  CHECK(reserve.admits(&second, 100));
+  CHECK_FALSE(reserve.admits(&second, 101));
+  CHECK_FALSE(reserve.settle(&first, capacity, capacity));
+  CHECK(reserve.admits(&second, 1'000));
+}
+
+TEST_CASE("as the reserve runs out, the largest list is refused first") {
+  reserve_ledger reserve = with_limit(16'000);
+  while (reserve.admits(&first, 10)) reserve.add(&first, 10);
+  CHECK(reserve.used() == 15'000);
+  while (reserve.admits(&second, 10)) reserve.add(&second, 10);
+  CHECK(reserve.messages(&second) > 90);
+  CHECK_FALSE(reserve.admits(&first, 10));
 }
 
 TEST_CASE("a shrinking list frees the bytes of its oldest messages in the reserve") {
   reserve_ledger reserve = with_limit(1 << 20);
-  for (int i = 0; i < 128; ++i) reserve.add(&first, i < 64 ? 10 : 1'000, 0);
-  CHECK(reserve.settle(&first, capacity + 64, capacity, 1));
+  for (int i = 0; i < 128; ++i) reserve.add(&first, i < 64 ? 10 : 1'000);
+  CHECK(reserve.settle(&first, capacity + 64, capacity));
   CHECK(reserve.used() == 64'000);
-  CHECK(reserve.settle(&first, capacity + 1, capacity, 2));
+  CHECK(reserve.settle(&first, capacity + 1, capacity));
   CHECK(reserve.used() == 1'000);
   CHECK(reserve.messages(&first) == 1);
   CHECK(reserve.take_peak() == 64'640);
 }
 
-TEST_CASE("after 5 s over its capacity, a list takes no more until its backlog is gone") {
+TEST_CASE("a backlog lasts until its list is back at its capacity") {
   reserve_ledger reserve = with_limit(1 << 20);
-  reserve.add(&first, 64, 1'000);
-  CHECK(reserve.judge(&first, 64, 5'999) == verdict::admitted);
-  CHECK(reserve.judge(&first, 64, 6'000) == verdict::lasting_overload);
-  CHECK(reserve.judge(&second, 64, 6'000) == verdict::admitted);
-  CHECK(reserve.settle(&first, capacity / 4, capacity, 7'000));
-  CHECK(reserve.used() == 0);
-  CHECK(reserve.judge(&first, 64, 7'000) == verdict::lasting_overload);
-  CHECK_FALSE(reserve.settle(&first, capacity / 4 - 1, capacity, 8'000));
-  CHECK(reserve.judge(&first, 64, 8'000) == verdict::admitted);
-}
-
-TEST_CASE("the 5 s begin again when a list has returned to its capacity in time") {
-  reserve_ledger reserve = with_limit(1 << 20);
-  reserve.add(&first, 64, 0);
-  CHECK_FALSE(reserve.settle(&first, capacity, capacity, 4'999));
-  reserve.add(&first, 64, 5'000);
-  CHECK(reserve.judge(&first, 64, 9'999) == verdict::admitted);
+  CHECK(reserve.oldest()->owner == "/first");
+  reserve.settle(&first, capacity, capacity);
+  CHECK(reserve.oldest()->owner == "/second");
+  reserve.settle(&second, 0, capacity);
+  CHECK(reserve.oldest() == nullptr);
 }
 
 TEST_CASE("messages that move to another list keep their bytes") {
   reserve_ledger reserve = with_limit(1 << 20);
-  reserve.add(&first, 64, 0);
-  reserve.add(&second, 128, 0);
+  reserve.add(&first, 64);
+  reserve.add(&second, 128);
   reserve.transfer(&first, &second);
-  CHECK_FALSE(reserve.settle(&first, 0, capacity, 1));
+  CHECK_FALSE(reserve.settle(&first, 0, capacity));
   CHECK(reserve.used() == 192);
-  CHECK_FALSE(reserve.settle(&second, 0, capacity, 1));
+  CHECK_FALSE(reserve.settle(&second, 0, capacity));
   CHECK(reserve.used() == 0);
 }

@@ -165,3 +165,38 @@ TEST_CASE("an event that holds its own kind is looked into to a bounded depth") 
   CHECK(held > 100'000);
   CHECK(held < 1'000'000);
 }
+
+namespace {
+
+struct export_all {
+  using reply = std::string;
+};
+struct exporter : actor<export_all> {
+  explicit exporter(int* made) : untaken(*made) {}
+  std::string on(const export_all&) {
+    ++untaken;
+    return std::string(1'000'000, 'x');
+  }
+  int& untaken;
+};
+struct importer : actor<export_all> {
+  importer(const ref<export_all>& from, int* untaken, int* most) {
+    for (int i = 0; i < 50; ++i)
+      ask(from, export_all{}, std::chrono::seconds{5}).then([=](const result<std::string>&) {
+        *most = std::max(*most, (*untaken)--);
+      });
+  }
+  std::string on(const export_all&) { return {}; }
+};
+
+}  // namespace
+
+TEST_CASE("large replies do not pile up before their caller runs") {
+  int untaken = 0, most = 0;
+  testing::executor run;
+  const auto from = run.system().spawn<exporter>({.id = "exporter"}, &untaken);
+  run.system().spawn<importer>({.id = "importer"}, from, &untaken, &most);
+  run.run_until_idle();
+  CHECK(untaken == 0);
+  CHECK(most < 10);
+}

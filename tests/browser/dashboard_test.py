@@ -418,6 +418,19 @@ def a_node_without_the_admin_role_links_to_its_peers(page: Browser, shop: Shop) 
     page.see("[aria-label=Nodes] tr", "beta", "draining", "Undrain")
 
 
+def the_last_host_is_drained_only_after_a_second_confirmation(page: Browser, shop: Shop) -> None:
+    """Beta is drained already."""
+    page.open(f"{dashboard_of(shop.nodes[2])}#token={shop.token}")
+    page.run("location.reload()")
+    page.click("[aria-label=Nodes] button", "Drain")
+    page.click("dialog .primary")
+    page.see("dialog[open]", "gamma is the last node that serves", "Drain anyway")
+    confirm(page, "Drain gamma?", "gamma is draining")
+    require(shop.token not in page.run("return location.href"), "the token stays in the address")
+    page.click("[aria-label=Nodes] button", "Undrain")
+    confirm(page, "Undrain gamma?", "accepts requests again")
+
+
 def a_fatal_signal_appears_with_its_label(page: Browser, shop: Shop) -> None:
     alpha = shop.nodes[0]
     with contextlib.suppress(OSError, Failure):  # the process may die before it responds
@@ -463,6 +476,7 @@ STEPS = [
     a_killed_node_appears,
     the_page_reconnects_to_its_lost_node,
     a_node_without_the_admin_role_links_to_its_peers,
+    the_last_host_is_drained_only_after_a_second_confirmation,
     a_fatal_signal_appears_with_its_label,
 ]
 

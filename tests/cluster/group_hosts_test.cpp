@@ -65,7 +65,7 @@ TEST_CASE("the requests of a hand-over have the bytes of protocol 2") {
   CHECK(bytes_of(host_report{3, 4, {{"k", key_listing::serving}}, true, false, true}) ==
         from_hex("9603049192a16b02c3c2c3"));
   const transfer_item timer{moved_kind::timer, "k", "t", 5, 6, "e", "s", "", {std::byte{0x90}}};
-  CHECK(bytes_of(transfer_page{{timer}}) == from_hex("92919901a16ba1740506a165a173a0c4019090"));
+  CHECK(bytes_of(transfer_page{{timer}}) == from_hex("92919a01a16ba1740506a165a173a0c40190a090"));
   CHECK(placement_check::name == "coppice.placement");
   CHECK(transfer_page::name == "coppice.transfer");
 }

@@ -230,10 +230,14 @@ TEST_CASE_FIXTURE(backed_up, "a symlinked store keeps its place and its mode") {
   ::chmod(real.c_str(), 0640);
   REQUIRE(run("backup", next).code == 0);
   SUBCASE("the target exists") { ::chmod(next.c_str(), 0444); }
-  SUBCASE("the target was deleted") { fs::remove(real); }
+  mode_t expected = 0640;
+  SUBCASE("the target was deleted") {
+    fs::remove(real);
+    expected = 0600;
+  }
   REQUIRE(run("restore", next).code == 0);
   CHECK(fs::is_symlink(db));
-  CHECK((status_of(real).st_mode & 0777) == 0640);
+  CHECK((status_of(real).st_mode & 0777) == expected);
 }
 
 TEST_CASE_FIXTURE(backed_up, "root's restore keeps the owner, and missing permissions are named") {

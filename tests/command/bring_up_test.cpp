@@ -116,7 +116,7 @@ TEST_CASE("up prints the link to the dashboard of each node that serves HTTP") {
   const tools::folder f;
   auto p = up({cluster(f, "exit 0", "exit 0", "http = \"127.0.0.1:8102\"\n")});
   CHECK(p.exit_code() == 0);
-  CHECK(contains(p.output(), "beta: dashboard at http://127.0.0.1:8102/\n"));
+  CHECK(contains(p.output(), "beta: dashboard at http://127.0.0.1:8102/#token="));
   CHECK(!contains(p.output(), "alpha: dashboard"));
 }
 

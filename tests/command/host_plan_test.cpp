@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
+#include <coppice/runtime/command/admin/groups.hpp>
 #include <coppice/runtime/command/deploy/host_plan_private.hpp>
-#include <coppice/runtime/command/group_hosting.hpp>
+#include <coppice/runtime/http/admin/group_hosting_private.hpp>
 
 #include <doctest/doctest.h>
 
@@ -179,8 +180,8 @@ TEST_CASE_FIXTURE(planned_restart, "a group may be dropped, unless a node that s
 TEST_CASE("a node hosts a keyed group without active actors if it says so") {
   node_groups node{.name = "a", .report = {.groups = {{.path = "/shop/stock"}}}};
   node.report.groups[0].is_hosted = false;
-  CHECK(paths_hosted_by(node).empty());
+  CHECK(paths_hosted_by(node.report).empty());
   node.report.groups[0].is_hosted = true;
   node.report.groups[0].role = "data";
-  CHECK(only_here(node, paths_hosted_by(node)) == "/shop/stock (role 'data')");
+  CHECK(only_here(node.report, paths_hosted_by(node.report)) == "/shop/stock (role 'data')");
 }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/command/admin/mode_text.hpp>
+#include <coppice/runtime/command/cluster.hpp>
 #include <coppice/runtime/http/client.hpp>
 #include <coppice/runtime/node/node.hpp>
 #include <coppice/supervision/mode.hpp>
@@ -125,7 +126,7 @@ TEST_CASE_FIXTURE(nodes_with_modes, "only a declared mode, or a leftover overrid
         "beta: mode status is set to off (not declared on this node)\n");
 
   const auto status_of = [this](const char* body) {
-    return http::post({.address = config->nodes[alpha].http, .path = "/api/mode"}, body)->status;
+    return command::reach(*config, config->nodes[alpha], "/api/mode")->post(body)->status;
   };
   CHECK(status_of(R"({"mode":"a b","set":"on"})") == 400);
   CHECK(status_of(R"({"mode":"basic","set":"yes"})") == 400);

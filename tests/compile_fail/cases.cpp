@@ -960,4 +960,11 @@ struct present {
 };
 void mistakes(children& c) { c.add<registry<present>>("people"); }
 
+#elif CASE == 107
+// expect only: in any other actor, ask a queue instead
+struct sender : actor<opened> {
+  void on(const opened&) { deliver(*this, to, charge{}); }
+  ref<charge> to;
+};
+
 #endif

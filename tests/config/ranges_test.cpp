@@ -63,6 +63,7 @@ TEST_CASE("a mistake in a range is reported once, with what to do") {
   for (const char* count : {"0", "257", "-1", "\"3\"", "{ min = 3, max = 2 }", "{ max = 2 }",
                             "{ min = 1, max = 2, step = 1 }", "{ min = 1.0, max = 2 }", "[1, 2]"})
     check_one_mistake(range_entry(count), "node.count is invalid; expected { min = 2, max = 32 }");
+  check_one_mistake(range_entry("\"3\""), ": write 3");
   check_one_mistake(range_entry("4", "worker"), "for all nodes of the range; expected {n}");
   check_one_mistake(range_entry("4", "worker-{n}", "127.0.0.1:7200"), "a sum such as {7200+n}");
   check_one_mistake(range_entry("", "worker-{n}", "127.0.0.1:7200"), "node.count is missing");

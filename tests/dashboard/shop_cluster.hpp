@@ -2,6 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/http/client.hpp>
+#include <coppice/runtime/node/generated_token_private.hpp>
 #include <coppice/runtime/node/node.hpp>
 
 #include <doctest/doctest.h>
@@ -80,9 +81,12 @@ struct shop_cluster {
   }
 
   coppice::http::call call(const std::string& name, const std::string& path) const {
-    return {.address = config.nodes[name == "alpha" ? 0 : 1].http,
+    const coppice::node_config& to = config.nodes[name == "alpha" ? 0 : 1];
+    std::string generated = folder.text("shop.token");
+    generated = generated.substr(0, generated.find('\n'));
+    return {.address = to.http,
             .path = path,
-            .token = token,
+            .token = token || !coppice::detail::generates_token(to) ? token : generated,
             .tls = tls,
             .deadline = std::chrono::seconds{60}};
   }

@@ -125,10 +125,14 @@ TEST_CASE("no request overtakes a one-way message that its node may still retry"
   dedup_table c;
   REQUIRE(c.is_in_sequence(mark("beta", 1, 1)));
   c.executed(mark("beta", 1, 1), outcome(1), true);
-  const call_mark third{.from = "beta", .number = 3, .oldest = 1, .after = 2, .after_one_way = 2};
+  const call_mark third{
+      .from = "beta", .number = 3, .oldest = 1, .after = 2, .follows_one_way = true};
   CHECK_FALSE(c.is_in_sequence(third));
   c.executed(mark("beta", 2, 1), outcome(2), true);
   CHECK(c.is_in_sequence(third));
+  // The third has returned to its sender meanwhile, so the fourth must do so too.
+  CHECK_FALSE(c.is_in_sequence(
+      {.from = "beta", .number = 4, .oldest = 1, .after = 3, .follows_one_way = true}));
 }
 
 TEST_CASE("a change whose reply was too long to keep is reported as executed") {

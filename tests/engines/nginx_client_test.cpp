@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// `http::client` and the export of traces against an nginx that serves only HTTP/2.
+// `http::client` and the export of traces against an nginx that also offers HTTP/2.
 #include <coppice/actors/outside.hpp>
 #include <coppice/runtime/http/fetch.hpp>
 #include <coppice/runtime/trace/collector_private.hpp>
@@ -24,8 +24,8 @@ using tools::eventually_equals;
 namespace {
 
 /// Answers `/held` only when `upstream` is reset, and logs the paths that begin with `/logged`.
-struct http2_site {
-  explicit http2_site(int requests_per_connection = 1'000) {
+struct nginx_site {
+  explicit nginx_site(int requests_per_connection = 1'000) {
     servers::make_certificates(here);
     std::ofstream file{here.path / "nginx.conf"};
     file << "daemon off; master_process off; pid nginx.pid; error_log stderr; events {} http {";
@@ -35,7 +35,6 @@ struct http2_site {
          << "listen 127.0.0.1:" << port << " ssl http2;"
          << "ssl_certificate server.crt; ssl_certificate_key server.key;"
          << "keepalive_requests " << requests_per_connection << "; keepalive_timeout 1h;"
-         << "if ($server_protocol != HTTP/2.0) { return 505; }"
          << "location / { return 200; }"
          << "location /denied { return 401 'no token'; } location /empty { return 204; }"
          << "location /logged { access_log handled path; return 200; }"
@@ -109,14 +108,14 @@ struct scoped_variable {
 }  // namespace
 
 TEST_CASE("with nginx, the client replaces a connection that has gone silent") {
-  http2_site site;
+  nginx_site site;
   std::optional<tcp_relay> gateway{std::in_place, site.port};
   const std::string url = url_of(gateway->port);
-  web_client client{{.connections = 1, .ca = site.ca}};
+  web_client client{{.connections = 2, .ca = site.ca}};
   REQUIRE(client.status({.url = url}) == 200);
   std::future<unsigned> long_poll;
   SUBCASE("if it is idle") {}
-  SUBCASE("if another request still waits on it") {
+  SUBCASE("if another request still waits") {
     long_poll = client.begin({.url = url + "held"});
     REQUIRE(eventually_equals([&] { return site.upstream->accepted(); }, 1));
   }
@@ -126,11 +125,11 @@ TEST_CASE("with nginx, the client replaces a connection that has gone silent") {
   gateway.reset();
 }
 
-TEST_CASE("with nginx, one request's timeout fails no other request on its connection") {
-  http2_site site;
+TEST_CASE("with nginx, one request's timeout fails no other request") {
+  nginx_site site;
   const tcp_relay gateway{site.port};
   const std::string url = url_of(gateway.port);
-  web_client client{{.connections = 1, .ca = site.ca}};
+  web_client client{{.connections = 2, .ca = site.ca}};
   auto long_poll = client.begin({.url = url + "held"});
   REQUIRE(eventually_equals([&] { return site.upstream->accepted(); }, 1));
   CHECK(client.status({.url = url + "held"}, 300ms) == 0);
@@ -138,12 +137,11 @@ TEST_CASE("with nginx, one request's timeout fails no other request on its conne
   site.upstream.reset();
   CHECK(long_poll.get() == 502);
   CHECK(client.status({.url = url}) == 200);
-  CHECK(eventually_equals([&] { return gateway.open(); }, 1));
 }
 
 TEST_CASE("with nginx, each POST is handled once while the server renews its connections") {
-  const http2_site site{5};
-  web_client client{{.ca = site.ca}};
+  const nginx_site site{5};
+  web_client client{{.connections = 16, .ca = site.ca}};
   std::vector<std::string> paths;
   int failed = 0;
   for (int round = 0; round < 20; ++round) {
@@ -160,7 +158,7 @@ TEST_CASE("with nginx, each POST is handled once while the server renews its con
 }
 
 TEST_CASE("with nginx, a response that arrives before the request's end is returned") {
-  const http2_site site{5};
+  const nginx_site site{5};
   const scoped_variable file{"SSL_CERT_FILE", site.ca};
   web_client client{{}};
   const std::string body(900'000, 'x');
@@ -173,23 +171,8 @@ TEST_CASE("with nginx, a response that arrives before the request's end is retur
   }
 }
 
-TEST_CASE("with nginx, more slow requests than connections are in flight together") {
-  http2_site site;
-  const tcp_relay first{site.port}, second{site.port};
-  web_client client{{.connections = 4, .ca = site.ca}};
-  std::vector<std::future<unsigned>> slow;
-  for (const int port : {first.port, second.port})
-    for (int i = 0; i < 16; ++i) {
-      slow.push_back(client.begin({"POST", url_of(port, "/held")}));
-      REQUIRE(eventually_equals([&] { return site.upstream->accepted(); }, slow.size()));
-    }
-  CHECK(first.accepted() + second.accepted() <= 4);
-  site.upstream.reset();
-  for (auto& request : slow) CHECK(request.get() == 502);
-}
-
 TEST_CASE("with nginx, the client reads the system's bundle once for many hosts") {
-  const http2_site site;
+  const nginx_site site;
   const servers::folder other;
   servers::said_by("cd '" + other.path.string() +
                    "' && openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
@@ -221,7 +204,7 @@ TEST_CASE("with nginx, the client reads the system's bundle once for many hosts"
 }
 
 TEST_CASE("with nginx, an empty SSL_CERT_FILE is ignored") {
-  const http2_site site;
+  const nginx_site site;
   const servers::folder hashed;
   servers::fs::copy_file(site.ca, hashed.path / "ca.crt");
   servers::said_by("openssl rehash '" + hashed.path.string() + "'");
@@ -230,7 +213,7 @@ TEST_CASE("with nginx, an empty SSL_CERT_FILE is ignored") {
 }
 
 TEST_CASE("with nginx, the export of traces replaces a connection that has gone silent") {
-  const http2_site site;
+  const nginx_site site;
   tcp_relay gateway{site.port};
   const scoped_variable file{"SSL_CERT_FILE", site.ca};
   const auto collector = detail::open_http_collector(url_of(gateway.port));

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import itertools
 import json
+import os
 import re
 import resource
 import shutil
@@ -121,6 +122,32 @@ def token_and_audit() -> None:
         (cluster.folder / "token").write_text("")
         cluster.expect(401, "/metrics", token="")
         cluster.coppice("health", "node-0", "--live")
+
+
+def private_by_default() -> None:
+    """Without any setting, other users and the service's own clients get no data, and change nothing."""
+    os.umask(0o022)
+    cluster = Launched(BUILD, AUCTION, (1, 1), arguments=("--log-file", "node.log"))
+    with cluster:
+        require(create_auction(cluster, "vase") == 201, "no auction")
+        cluster.coppice("store", "backup", "copy.db")
+        for name in ("test.db", "test.db-wal", "copy.db", "node.log", "test.token"):
+            mode = (cluster.folder / name).stat().st_mode & 0o777
+            require(mode == 0o600, f"{name} has the mode {mode:o}")
+        key = '{"group":"auctions","key":"vase"}'
+        for path, body, status in (("/metrics", None, 200), ("/api/members", None, 200), ("/api/state/get", key, 401),
+                                   ("/api/stop", "{}", 401), ("/api/tail?path=/auction", None, 401),
+                                   ("/api/letters?queue=to-mail&number=1", None, 401),
+                                   ("/api/dashboard/nodes/node-0/state/get", key, 401)):
+            got = request(cluster.admin, "POST" if body else "GET", path, body)[0]
+            require(got == status, f"without the token, {path} gets {got}")
+        file = cluster.folder / "test.token"
+        first = {"Authorization": "Bearer " + file.read_text().strip()}
+        shows(cluster.log(), f"dashboard at http://127.0.0.1:{cluster.admin}/#token={file.read_text().strip()}")
+        require(request(cluster.admin, "POST", "/api/state/get", key, first)[0] == 200, "the token is refused")
+        file.unlink()
+        shows(cluster.coppice("state", "get", "auctions", "vase"), "vase")
+        require(request(cluster.admin, "POST", "/api/state/get", key, first)[0] == 401, "the old token works")
 
 
 def waiting_messages(cluster: Secured) -> None:
@@ -270,5 +297,5 @@ def pod() -> None:
     shutil.rmtree(cluster.folder)
 
 
-sys.exit(run_scenarios({f.__name__: f for f in (token_and_audit, payloads, peers_without_rights, certificates,
-                                                no_space, pod)}, sys.argv[2] if sys.argv[2:] else None))
+sys.exit(run_scenarios({f.__name__: f for f in (token_and_audit, private_by_default, payloads, peers_without_rights,
+                                                certificates, no_space, pod)}, sys.argv[2] if sys.argv[2:] else None))

@@ -7,7 +7,7 @@ import signal
 import sys
 from pathlib import Path
 
-from cluster import DEADLINE, eventually, request, require, run_scenarios
+from cluster import admin_request, DEADLINE, eventually, request, require, run_scenarios
 from launched import Launched, load_outcomes
 
 BUILD = Path(sys.argv[1]).resolve()
@@ -115,7 +115,7 @@ def wrong_usage() -> None:
                                     (("--for", "2"), "not a duration"),
                                     (("--check", ""), "the command is empty")):
             require(expected in cluster.coppice("chaos", *arguments, code=2), f"{arguments}")
-        status, text = request(cluster.admin, "POST", "/api/cut", '{"from":"node-1","ms":"1000"}')
+        status, text = admin_request(cluster.admin, "/api/cut", '{"from":"node-1","ms":"1000"}')
         require(status == 403, f"a cut without allow_faults got {status} {text}")
         require("SIGKILL" not in cluster.log(), "a fault was injected")
 

@@ -23,7 +23,7 @@ from unittest import mock
 
 import websockets
 
-from cluster import eventually, load, request, require, run_scenarios, shows
+from cluster import admin_request, eventually, load, request, require, run_scenarios, shows
 from launched import Launched
 from ports import consecutive_ports
 from servers import Servers
@@ -66,7 +66,7 @@ class Lockers(Launched):
         """Restarts node-0 as a service manager does, without a check."""
         self.install(release)
         before = self.members(0)["incarnation"]
-        request(self.admin, "POST", "/api/restart", "{}")
+        admin_request(self.admin, "/api/restart", '{"confirm":"true"}')
         eventually(lambda: require(self.members(0)["incarnation"] != before, "it is the old process"))
 
     def members(self, node: int) -> Any:
@@ -106,7 +106,7 @@ class Lockers(Launched):
 
     def state(self, key: str) -> Any:
         body = json.dumps({"group": "lockers", "key": key})
-        return json.loads(request(self.admin, "POST", "/api/state/get", body)[1])
+        return json.loads(admin_request(self.admin, "/api/state/get", body)[1])
 
     def check_counts(self) -> None:
         for key, count in Counter(self.accepted).items():
@@ -235,7 +235,7 @@ def held_back() -> None:
                                  "has unreadable records"))
         for number in range(20):
             cluster.succeed(f"new{number}")
-        request(cluster.admin + 1, "POST", "/api/restart", "{}")
+        admin_request(cluster.admin + 1, "/api/restart", '{"confirm":"true"}')
         eventually(lambda: shows(cluster.log(), r"node-1 *\|.*this build cannot read"))
         eventually(cluster.check_healthy)
         cluster.deploy("first")  # node-1 can read the new records, and this build cannot
@@ -254,11 +254,11 @@ def held_without_peers() -> None:
         cluster.install("first")  # the stopped rollout does not block its repair
         cluster.restart("--check", "--program", "./lockers")
         cluster.install("edited")
-        request(cluster.admin + 1, "POST", "/api/restart", "{}")
+        admin_request(cluster.admin + 1, "/api/restart", '{"confirm":"true"}')
         for node in cluster.nodes:
             check_is_held(node, "the previous build")
         require(cluster.report("new") == 503, "a held-back node has executed a request")
-        request(cluster.admin, "POST", "/api/accept", "{}")
+        admin_request(cluster.admin, "/api/accept", "{}")
         eventually(cluster.check_healthy)
         cluster.succeed("new")
 
@@ -289,7 +289,7 @@ def held_reminders() -> None:
         eventually(lambda: require(running_actors() > 0, "the inbox does not run"))
         cluster.deploy("inspections")
         eventually(lambda: shows(str(cluster.members(0)["reasons"]), "held back"))
-        request(cluster.admin + 1, "POST", "/api/restart", "{}")
+        admin_request(cluster.admin + 1, "/api/restart", '{"confirm":"true"}')
         eventually(lambda: shows(str(cluster.members(1)["reasons"]), "held back"))
         eventually(lambda: require(running_actors() == 0, "a held-back node runs the inbox"))
         cluster.deploy("repairs")

@@ -85,6 +85,14 @@ def request(port: int, method: str, path: str, body: str | None = None,
             return 0, repr(error)
 
 
+def admin_request(port: int, path: str, body: str | None = None) -> tuple[int, str]:
+    """Like `request`, with the token that the node has generated, and with POST if there is a body."""
+    status, identity = request(port, "GET", "/health/identity")
+    file = json.loads(identity).get("token_file") if status == 200 else None
+    headers = {"Authorization": f"Bearer {Path(file).read_text().strip()}"} if file else None
+    return request(port, "POST" if body else "GET", path, body, headers)
+
+
 class Process:
     """A child process that can be restarted, with one log file for all its runs."""
 
@@ -184,8 +192,7 @@ class Node:
 
     def admin(self, path: str, **body: str) -> Any:
         """Calls the admin API, with POST if there is a body."""
-        status, text = request(
-            self.admin_port, "POST" if body else "GET", path, json.dumps(body) if body else None)
+        status, text = admin_request(self.admin_port, path, json.dumps(body) if body else None)
         require(status == 200, f"{self.name}: {path}: {status} {text}")
         return json.loads(text)
 

@@ -296,6 +296,35 @@ TEST_CASE_FIXTURE(fixture, "a node is drained, asked again and restarted, each w
   CHECK(told.back() == "127.0.0.1:9 may drain beta: this is the node 'alpha', not 'beta'");
 }
 
+TEST_CASE_FIXTURE(fixture, "the last host of a group is drained or restarted only if confirmed") {
+  node.all_groups.groups = {{.path = "/app/stock"}};
+  for (const char* const route : {"/api/drain", "/api/restart"}) {
+    CHECK(
+        post(route, "{}").starts_with(R"(409 {"error":"alpha is the last node that serves /app)"));
+    CHECK(post(route, R"({"confirm":"true"})").starts_with("202 "));
+  }
+  node.all_groups.groups[0].places = {{"beta", 1, "up"}};
+  CHECK(post("/api/drain", "{}").starts_with("202 "));
+  CHECK(node.steered == "drain restart drain ");
+}
+
+TEST_CASE_FIXTURE(fixture, "a body with an unknown or empty member changes nothing") {
+  const auto is_refused = [this](const char* route, const char* body, const char* member) {
+    const std::string answer = post(route, body);
+    return answer.starts_with("400 ") && answer.contains(member);
+  };
+  CHECK(is_refused("/api/queue", R"({"queue":"hooks","action":"drop","key":"ann"})", "'key'"));
+  CHECK(is_refused("/api/queue", R"({"queue":"hooks","action":"drop","number":""})", "'number'"));
+  CHECK(is_refused("/api/queue", R"({"queue":"hooks","action":"drop"})", "`number`"));
+  CHECK(is_refused("/api/waiting/retry", R"({"queue":"hooks","key":""})", "'key'"));
+  CHECK(is_refused("/api/stop", R"({"name":"beta"})", "'name'"));
+  CHECK(is_refused("/api/stop", R"({"node":""})", "'node'"));
+  CHECK(is_refused("/api/state/find", R"({"group":"a/b","equal.2":"x"})", "'equal.2'"));
+  CHECK(node.steered.empty());
+  CHECK(post("/api/queue", R"({"queue":"hooks","action":"drop","number":"all"})")
+            .starts_with("200 "));
+}
+
 TEST_CASE_FIXTURE(fixture, "a node names the keys that are too busy to move") {
   node.all_groups.groups = {{.path = "/app", .staying = 2, .staying_examples = {"'a' is idle"}}};
   CHECK(

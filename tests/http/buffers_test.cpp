@@ -147,6 +147,9 @@ TEST_CASE_FIXTURE(limited_site, "unread responses cannot hide in the kernel's bu
   allow(budget->held_bytes() * 5 / 2);
   while (stalled.size() < 5) stalled.push_back(get(path));
   CHECK(stalled.back().text().starts_with("HTTP/1.1 503"));
+  tools::peer executed{address};
+  executed.send("POST /text?size=" + std::to_string(large_bytes) + " HTTP/1.1\r\nHost: x\r\n\r\n");
+  CHECK(executed.received("HTTP/1.1 500"));
   CHECK(has_reset(0));  // those before it may be reading
   CHECK(tools::eventually([&] {
     time.advance(1s);

@@ -240,8 +240,7 @@ TEST_CASE_FIXTURE(closing_site, "a stop leaves a stream visibly incomplete, unle
 
 TEST_CASE_FIXTURE(closing_site, "a stream is cut off once no producer can reach it") {
   auto records = std::make_shared<http::stream>();
-  std::weak_ptr<http::stream> observer = records;
-  tools::peer client = streaming(std::move(records));
+  tools::peer client = streaming(records);
   const auto passes_time_until = [&](const auto& holds) {
     return tools::eventually([&] {
       time.advance(20s);
@@ -250,11 +249,25 @@ TEST_CASE_FIXTURE(closing_site, "a stream is cut off once no producer can reach 
     });
   };
   CHECK(passes_time_until([&] { return tools::count_of(client.text(), "1\r\n\n\r\n") >= 3; }));
-  REQUIRE(observer.lock()->push("last"));
-  observer.reset();
+  REQUIRE(records->push("last"));
+  records.reset();
   CHECK(passes_time_until([&] { return !client.send(" "); }));
   CHECK(client.text().find("last") != std::string::npos);
   CHECK_FALSE(client.text().ends_with("0\r\n\r\n"));
+}
+
+TEST_CASE_FIXTURE(closing_site, "a stream that has dropped a record ends as incomplete") {
+  for (const bool allows_gaps : {false, true}) {
+    const auto records = std::make_shared<http::stream>();
+    if (allows_gaps) records->allow_gaps();
+    std::size_t taken = 0;
+    while (records->push(std::string(100'000, 'x'))) ++taken;
+    CHECK(taken == 52);  // 5 MiB, although it has no connection yet
+    records->end();
+    tools::peer client = streaming(records);
+    CHECK(client.ended());
+    CHECK(client.text().ends_with("0\r\n\r\n") == allows_gaps);
+  }
 }
 
 TEST_CASE("a stream holds 4 MiB beyond its own capacity or the listener's, whichever is larger") {

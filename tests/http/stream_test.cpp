@@ -115,7 +115,8 @@ TEST_CASE("what finds no room is left out, and the client is told how much at th
   const auto push = [&] {
     (n.news->push("{\"n\":" + std::to_string(sent++) + "}") ? 0 : 1) && ++refused;
   };
-  // Before the client comes the stream's own capacity, 1 MiB, counts.
+  // Before the client comes the stream's own capacity, 5 MiB, counts.
+  n.news->allow_gaps();
   while (refused < 10) push();
   std::vector<std::string> lines;
   const auto end = http::follow(
@@ -149,7 +150,7 @@ TEST_CASE("a client that does not read holds its stream's bytes and no more, and
   };
   CHECK(tools::eventually(is_closed_after_push, {.interval = 0ms}));
   CHECK(left_out > 0);
-  CHECK(n.server.counts().timeouts == 1);
+  CHECK(tools::eventually([&] { return n.server.counts().timeouts == 1; }));
   CHECK(tools::eventually([&] { return n.finished.load(); }));
 }
 

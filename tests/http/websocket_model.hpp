@@ -42,7 +42,10 @@ class websocket_model {
   }
   /// Answers the ping and the close frame, if the client has received them.
   void answer_control_frames() {
-    if (take_if_reached(unanswered_ping_, acknowledged_)) send_bytes();
+    if (take_if_reached(unanswered_ping_, acknowledged_)) {
+      state_.on_pong();
+      send_bytes();
+    }
     if (take_if_reached(unanswered_close_, acknowledged_)) execute(state_.on_close_completed(now_));
   }
   void receive(std::uint64_t bytes) { acknowledged_ = std::min(acknowledged_ + bytes, written()); }

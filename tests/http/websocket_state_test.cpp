@@ -151,7 +151,7 @@ TEST_CASE("a ping's deadline begins when the client has received the ping") {
   CHECK(socket.pings() == 1);
   CHECK(socket.ending() == action::wait);
   socket.publish(10 * buffer_bytes);  // receiving later output does not replace the pong
-  socket.run(ping_interval + 2 * tick, 10);
+  socket.run(write_timeout + 2 * tick, 10);
   CHECK(socket.ending() == action::time_out);
 }
 
@@ -188,8 +188,20 @@ TEST_CASE("a silent client is pinged and then disconnected, but not while its ac
   CHECK(socket.pings() == 0);
   socket.run(ping_interval, buffer_bytes);
   CHECK(socket.pings() == 1);
+  socket.answer_control_frames();
+  socket.run(2 * ping_interval - tick, buffer_bytes);
+  CHECK(socket.pings() == 2);
   CHECK(socket.ending() == action::wait);
-  socket.run(2 * tick);
+  socket.run(3 * tick);
+  CHECK(socket.ending() == action::time_out);
+}
+
+TEST_CASE("a client that still reads from a proxy has the write timeout for its pong") {
+  websocket_model socket;
+  socket.publish(100);
+  socket.run(ping_interval + write_timeout - 2 * tick, buffer_bytes);  // the proxy acknowledges all
+  CHECK(socket.ending() == action::wait);
+  socket.run(5 * tick);
   CHECK(socket.ending() == action::time_out);
 }
 

@@ -43,6 +43,7 @@ fast='-fuse-ld=lld'  # which the tests' packages include
 configure -G Ninja -DCMAKE_BUILD_TYPE=Debug || { cat log; exit 1; }
 check "Debug precompiles coppice.hpp" coppice/coppice.hpp "$(precompiled plain)"
 check "HEADERS replace it" "coppice/actors/actor.hpp /.*/own.hpp" "$(precompiled listed)"
+check "no scan for modules defeats it" 0 "$(ninja -C build -t commands plain | grep -c modmap)"
 check "Debug uses a fast linker" "$fast" "$(linker_of plain)"
 check "a target keeps its own linker" -fuse-ld=bfd "$(linker_of own_linker)"
 check "a target with LTO keeps the default linker" '' "$(linker_of optimised_at_link)"

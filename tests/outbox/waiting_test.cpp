@@ -415,7 +415,8 @@ TEST_CASE("an operator's retry goes before those of a new build") {
   s.failure = &throw_boom;
   s.fixed_text = "urgent";
   s.deploy(2);
-  s.run.advance(3s);
+  for (int i = 0; i < 3'000 && s.runs["bad"] == 500; ++i) s.run.advance(1ms);
+  REQUIRE(s.runs["bad"] > 500);
 
   CHECK(s.retry_now({"jobs", "urgent"}) == 1);
   CHECK(s.runs["urgent"] == 2);

@@ -410,7 +410,7 @@ TEST_CASE("an event stream gets its key's messages, and ends if it is slow or th
   CHECK_FALSE(slow.records->caught_up());
   CHECK(other.records->caught_up());
 
-  REQUIRE(slow.records->push(std::string(1'024 * 1'024 - 40, 'x')));
+  REQUIRE(slow.records->push(std::string(5 * 1'024 * 1'024 - 40, 'x')));
   const auto too_slow = [&s] {
     return metrics::value(s.run.system(), "coppice_http_slow_streams_total");
   };

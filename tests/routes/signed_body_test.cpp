@@ -73,6 +73,7 @@ struct webhook_site : site {
       api.post<payment>("/ungrouped", to);
       api.group(accept_any).post<payment>("/function", to);
       api.group(accept_any).remove<payment>("/function", to);
+      api.group<caller>(check_token, {.query_fields = true}).post<payment>("/with-query", to);
       api.group(checker).post<payment>("/actor", to);
       api.group<caller>(check_token).post<payment>("/caller", to);
       api.group(checker, {.signed_body = true}).post<payment>("/signed-actor", to);
@@ -137,8 +138,13 @@ TEST_CASE_FIXTURE(webhook_site, "the field's type decides whether two spellings 
   CHECK(post("/function", {{"fees", "1"}}, R"({"fees":[1]})") == Contains("contradicts"));
 }
 
-TEST_CASE_FIXTURE(webhook_site, "the query and the header fill a gap, unless the body is signed") {
-  CHECK(post("/function", {{"cents", "9"}}, "{}", "k") == Contains("none/k/9"));
+TEST_CASE_FIXTURE(webhook_site, "in a group, the query sets no field beside a body") {
+  for (const char* const path : {"/function", "/actor", "/caller"}) {
+    CHECK(post(path, {{"token", "a"}, {"cents", "9"}}, "{}") ==
+          Contains("'cents' is in the query"));
+    CHECK(post(path, {{"token", "a"}, {"cents", "9"}}, "", "k") == Contains("/k/9"));
+  }
+  CHECK(post("/ungrouped", {{"cents", "9"}}, "{}", "k") == Contains("none/k/9"));
   for (const char* const path : {"/signed", "/signed-actor"})
     for (const char* const body : {"{}", ""})
       CHECK(post(path, {{"cents", "9"}}, body, "k") == Contains("none//-1"));
@@ -153,8 +159,9 @@ TEST_CASE_FIXTURE(webhook_site, "only the path and the caller override a signed 
   CHECK(post("/plain/bo", {{"cents", "9"}}, "no JSON") == "200 tenant=bo");
 }
 
-TEST_CASE_FIXTURE(webhook_site, "with a caller or without a check, the query overrides the body") {
-  for (const char* const path : {"/caller", "/public"})
+TEST_CASE_FIXTURE(webhook_site,
+                  "with `query_fields` or without a check, the query overrides the body") {
+  for (const char* const path : {"/with-query", "/public"})
     CHECK(post(path, {{"token", "a"}, {"cents", "9"}}, R"({"id":"e1","cents":1})", "k") ==
           Contains("/k/9"));
 }

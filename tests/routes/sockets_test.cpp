@@ -46,7 +46,7 @@ struct get_report {
 };
 struct report_writer : actor<get_report> {
   std::string on(const get_report&) { return report; }
-  std::string report = std::string(2'000'000, 'x');
+  std::string report = std::string(6'000'000, 'x');
 };
 
 TEST_CASE_FIXTURE(site, "a large answer does not count as a topic's backlog") {
@@ -59,7 +59,7 @@ TEST_CASE_FIXTURE(site, "a large answer does not count as a topic's backlog") {
   run.advance(200ms);
   REQUIRE(run.ask(news, say{"a", 1, "later"}));
   CHECK(has(output(socket), "later"));
-  for (int i = 0; i < 15; ++i) REQUIRE(run.ask(news, say{"a", 1, std::string(100'000, 'x')}));
+  for (int i = 0; i < 55; ++i) REQUIRE(run.ask(news, say{"a", 1, std::string(100'000, 'x')}));
   run.advance(200ms);
   CHECK(socket.records->closed());
 }

@@ -170,7 +170,15 @@ TEST_CASE("as JSON each field has its own key, which none of ours can meet") {
   CHECK(read.at("fields") == fields);
 }
 
-TEST_CASE("a class that logs too much is cut short and counted, and takes no room from another") {
+namespace {
+
+void ring_as_runtime(const actor_base& me) {
+  detail::log(detail::cell_of::get(me), log_level::info, "rings", {});
+}
+
+}  // namespace
+
+TEST_CASE("only the runtime's records about a class are cut short, and they are counted") {
   for (const bool json : {false, true}) {
     const tools::scratch place;
     const std::string file = place.path / "log";
@@ -178,15 +186,15 @@ TEST_CASE("a class that logs too much is cut short and counted, and takes no roo
     {
       office o{{.file = file, .records_per_second = 3, .json = json}};
       REQUIRE(o.in(o.courier, [](const actor_base& me) {
-        for (int i = 0; i < 1'000; ++i) log(me, "rings");
+        for (int i = 0; i < 1'000; ++i) ring_as_runtime(me);
+        for (int i = 0; i < 100; ++i) log(me, "sleeps");
       }));
-      REQUIRE(o.in(o.clerk, [](const actor_base& me) { log(me, "sleeps"); }));
       left_out = o.home->metrics().log_left_out;
     }
     const auto rings = lines(file, "rings");
     CHECK(rings.size() + left_out >= 1'000);
     CHECK(left_out > 0);
-    CHECK(lines(file, "sleeps").size() == 1);
+    CHECK(lines(file, "sleeps").size() == 100);
     const auto end = lines(file, "more records from actors of the class post::courier");
     CHECK(end.size() == 1);
   }
@@ -199,7 +207,7 @@ TEST_CASE("what was left out of a class is told with its next record") {
   const auto until = std::chrono::steady_clock::now() + 60s;
   std::vector<std::string> rings;
   while (rings.size() < 2 && std::chrono::steady_clock::now() < until) {
-    REQUIRE(o.in(o.courier, [](const actor_base& me) { log(me, "rings"); }));
+    REQUIRE(o.in(o.courier, &ring_as_runtime));
     rings = lines(file, R"("text":"rings")");
   }
   REQUIRE(rings.size() == 2);

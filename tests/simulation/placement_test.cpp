@@ -3,6 +3,8 @@
 // keys, and placement_chaos_test.cpp combines the events.
 #include "placed_groups.hpp"
 
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
+
 #include <numeric>
 
 using namespace placed_groups;
@@ -200,18 +202,18 @@ TEST_CASE("messages that are sent in `started()` reach every kind of group, from
   CHECK(c.handled(sender).size() == 8 * all_kinds.size());
 }
 
-TEST_CASE("a message for a group without a host becomes a dead letter after 10 s") {
+TEST_CASE("a message for a group without a host waits for one, and its node reports that") {
   cluster_of_groups c{{}};
   c.run.start(0);
   for (const kind to : all_kinds) c.send(0, to, {"x"});
-  c.run.advance(9s);
-  const auto dead_letters = [&c] {
-    const auto by_reason = c.run[0].system().dead_letters();
-    return std::reduce(by_reason.begin(), by_reason.end());
-  };
-  CHECK(dead_letters() == 0);
-  c.run.advance(2s);
-  CHECK(dead_letters() == all_kinds.size());
+  c.run.advance(70s);
+  const detail::mailbox_reserve& reserve = *detail::core_of(c.run[0].system()).reserve;
+  CHECK(reserve.finding());
+  c.run.start(1);
+  c.run.advance(20s);
+  CHECK_FALSE(reserve.finding());
+  const auto by_reason = c.run[0].system().dead_letters();
+  CHECK(std::reduce(by_reason.begin(), by_reason.end()) == 0);
 }
 
 TEST_CASE("every kind of group finishes its mailbox when its node stops") {

@@ -193,7 +193,7 @@ TEST_CASE("without one of the runtime's rules, a generated topology breaks a gua
     return p.stages[0].broker_partitions > 0 && p.stages[1].is_durable();
   }));
   CHECK(finds(&fault_switches::track_delivery_ranges, lost, 3, no_outbox));
-  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, 578, [](const plan& p) {
+  CHECK(finds(&fault_switches::release_orphaned_requests, unreachable, 452, [](const plan& p) {
     return !p.uses_outbox() && p.nodes > 1 && p.has_abrupt_faults();
   }));
 }

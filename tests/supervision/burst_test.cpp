@@ -145,26 +145,45 @@ TEST_CASE("a node's memory limit lowers only the default reserve") {
   CHECK(chosen.reserve().limit() == 200 << 20);
 }
 
-TEST_CASE("a lasting overload returns to the capacity, and recovers as fast as without a reserve") {
-  const auto recovery = [](std::uint64_t reserve_bytes) {
-    bench b{reserve_bytes};
-    const auto to = b.run.system().spawn<table>({.id = "table"}, &b.seen, 4ms);  // 200 a second
-    for (int i = 0; i < 600; ++i, b.run.advance(100ms)) b.burst(to, 200);
-    CHECK(b.reserve().used() == 0);
-    CHECK(detail_ref::get(to)->depth() <= 10'000);
-    CHECK((b.told.last.find("for 5 s") != std::string::npos) == (reserve_bytes > 0));
-    const millis end = b.run.now();
-    while (detail_ref::get(to)->depth() > 0) b.run.advance(100ms);
-    const std::uint64_t lost = b.lost();
-    b.burst(to, 11'000);
-    CHECK(b.lost() - lost == (reserve_bytes > 0 ? 0 : 1'000));
-    return b.run.now() - end;
-  };
-  CHECK(recovery(1 << 28).count() == doctest::Approx(recovery(0).count()).epsilon(0.01));
+TEST_CASE("a lasting backlog loses nothing while the reserve has room, and is reported") {
+  bench b;
+  const auto to = b.run.system().spawn<table>({.id = "table"}, &b.seen, 4ms);  // 200 a second
+  b.burst(to, 30'000);
+  for (int i = 0; i < 610; ++i, b.run.advance(100ms)) {
+    if (i == 590) CHECK_FALSE(b.reserve().finding());
+    b.burst(to, 1);
+  }
+  CHECK(b.reserve().finding().value().subject == "/table");
+  b.run.advance(2min);
+  CHECK(b.seen.handled == 30'610);
+  CHECK_FALSE(b.reserve().finding());
+}
+
+TEST_CASE("a full reserve refuses the largest mailbox first, and that loss is reported") {
+  bench b{1 << 20};
+  b.burst(b.run.system().spawn<table>({.id = "large"}, &b.seen), 40'000);
+  const std::uint64_t lost = b.lost();
+  b.burst(b.run.system().spawn<table>({.id = "small"}, &b.seen), 10'100);
+  CHECK(lost > 0);
+  CHECK(b.lost() == lost);
+  CHECK(b.reserve().finding().value().text.contains("/large are being dropped"));
+}
+
+TEST_CASE("when the node's memory is nearly used up, a backlog of large messages stops growing") {
+  bench b;
+  const auto to = b.run.system().spawn<table>({.id = "table"}, &b.seen);
+  b.burst(to, 100, 100'000);
+  b.reserve().set_meter([] { return 1'024U; });
+  b.burst(to, 100, 100'000);
+  const std::uint64_t lost = b.lost();
+  CHECK(lost >= 88);
+  b.burst(to, 100);
+  b.burst(b.run.system().spawn<table>({.id = "other"}, &b.seen), 5, 100'000);
+  CHECK(b.lost() == lost);
 }
 
 TEST_CASE("an actor's message to itself is accepted although the reserve takes no more") {
-  bench b;
+  bench b{1 << 16};
   const auto to = b.run.system().spawn<table>({.id = "table"}, &b.seen);
   b.run.send(to, heartbeat{});
   b.run.advance(1ms);

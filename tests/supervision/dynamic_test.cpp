@@ -71,6 +71,13 @@ TEST_CASE("a dynamic child is made of what all share and its event, the same aft
   CHECK(w.run.ask(*one, question{})->incarnation == 2);
 }
 
+TEST_CASE("a dynamic child that stops itself stays stopped, unless it is declared permanent") {
+  crew by_default{1, with({.capacity = 100})}, chosen{1, with({.restart = permanent})};
+  for (crew* const w : {&by_default, &chosen}) w->tell(w->add("a"), halt());
+  CHECK(by_default.states() == "");
+  CHECK(chosen.call(which_child{"1"}) == "1 running#2");
+}
+
 TEST_CASE("a dynamic child that is restarted keeps its number and its address") {
   for (const auto seed : seeds) {
     CAPTURE(seed);

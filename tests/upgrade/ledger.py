@@ -88,7 +88,7 @@ class Ledger:
     def finish(self, cluster: Cluster) -> None:
         cluster.nodes[0].check_queue("backlog", pending=BACKLOG, dead=0)  # it is still paused
         cluster.nodes[0].admin("/api/queue", queue="backlog", action="resume")
-        cluster.nodes[0].admin("/api/queue", queue="entries", action="retry")
+        cluster.nodes[0].admin("/api/queue", queue="entries", action="retry", number="all")
         for message in self.held:
             self.applied[message.key].append(message)
         self.held = []

@@ -51,12 +51,12 @@ bool read(const std::vector<std::byte>& from, node& into) {
 }  // namespace
 
 TEST_CASE("an ask tells its number, the oldest one, and which it follows") {
-  carrier c{{.from = "alpha", .number = 300, .oldest = 5, .after = 7, .after_one_way = 6}};
+  carrier c{{.from = "alpha", .number = 300, .oldest = 5, .after = 7, .follows_one_way = true}};
   request_node<look> x{look{"a"}};
   CHECK(route_of(x).empty());
   x.from(&c);
   const auto sent = route_of(x);
-  CHECK(sent == bytes({0x94, 0xcd, 0x01, 0x2c, 0x05, 0x07, 0x06}));
+  CHECK(sent == bytes({0x94, 0xcd, 0x01, 0x2c, 0x05, 0x07, 0xc3}));
 
   auto* const there = new request_node<look>{look{"a"}};
   there->from(&c);
@@ -66,7 +66,7 @@ TEST_CASE("an ask tells its number, the oldest one, and which it follows") {
   CHECK(there->mark()->number == 300);
   CHECK(there->mark()->oldest == 5);
   CHECK(there->mark()->after == 7);
-  CHECK(there->mark()->after_one_way == 6);
+  CHECK(there->mark()->follows_one_way);
   answer_failed(there, coppice::errc::failed, nullptr);
 }
 
@@ -79,7 +79,7 @@ TEST_CASE(
   request_node<look> x{look{"a"}};
   x.from(&c);
   const auto sent = route_of(x);
-  CHECK(sent == bytes({0x97, 3, 2, 1, 0, 0xa3, 'q', '/', '7', 0xcc, 200, 0xa1, '5'}));
+  CHECK(sent == bytes({0x97, 3, 2, 1, 0xc2, 0xa3, 'q', '/', '7', 0xcc, 200, 0xa1, '5'}));
   auto* const there = new request_node<look>{look{"a"}};
   there->from(&c);
   REQUIRE(read(sent, *there));
@@ -102,9 +102,9 @@ TEST_CASE("a delivery appends its timeout and progress, and a newer event its sc
   std::vector<std::byte> sent;
   writer to{sent};
   put_route(to, x, coppice::wire::event_schema{"{s}", "ab"});
-  CHECK(sent ==
-        bytes({0x9b, 0, 0,    0,    0, 0xa3, 'q', '/', '7',  20,  0xa0, 0xc2, 0xc2, 100, 0x97, 4, 5,
-               6,    7, 0x91, 0x92, 8, 9,    10,  11,  0xa3, '{', 's',  '}',  0xa2, 'a', 'b'}));
+  CHECK(sent == bytes({0x9b, 0,    0,   0,    0xc2, 0xa3, 'q', '/',  '7',  20,   0xa0,
+                       0xc2, 0xc2, 100, 0x97, 4,    5,    6,   7,    0x91, 0x92, 8,
+                       9,    10,   11,  0xa3, '{',  's',  '}', 0xa2, 'a',  'b'}));
   reader from{sent, 1'000};
   coppice::wire::route found;
   REQUIRE(get_route(from, true, found));
@@ -121,7 +121,7 @@ TEST_CASE("without that an ask is an ordinary one, and what is appended later is
   x->from(&c);
   REQUIRE(read({}, *x));
   CHECK(x->mark() == &c.sent);
-  REQUIRE(read(bytes({0x95, 1, 1, 0, 0, 0xc0}), *x));
+  REQUIRE(read(bytes({0x95, 1, 1, 0, 0xc2, 0xc0}), *x));
   CHECK(x->mark()->number == 1);
   answer_failed(x, coppice::errc::failed, nullptr);
   x = new request_node<look>{look{"a"}};
@@ -147,7 +147,7 @@ TEST_CASE("a request says whether it has waited in its sender's group") {
   request_node<look> x{look{"a"}};
   x.from(&c);
   const auto sent = route_of(x);
-  CHECK(sent == bytes({0x9b, 3, 2, 1, 0, 0xa0, 0, 0xa0, 0xc2, 0xc3, 0, 0x90}));
+  CHECK(sent == bytes({0x9b, 3, 2, 1, 0xc2, 0xa0, 0, 0xa0, 0xc2, 0xc3, 0, 0x90}));
   auto* const there = new request_node<look>{look{"a"}};
   there->from(&c);
   REQUIRE(read(sent, *there));

@@ -191,15 +191,19 @@ entry_receiver::entry_receiver(const actor_base& owner, const entry_type& type)
         {.id = "coppice.registries", .capacity = lane::max_capacity}, &nodes);
     return cell_ptr{detail_ref::get(made)};
   });
+  // A follower could not tell the peers' entries from later arrivals.
+  entry_list::access{*list_}.table.hold_notices(true);
   ready(owner, false, "waits for the entries of the other nodes");
   detail_asked::make<entry_list_opened>(here, messenger.get(), {list_}, entry_meeting_ms)
       .then([this, &owner](const result<done>&) {
         list_->has_waited_for_peers = true;
+        entry_list::access{*list_}.table.hold_notices(false);
         ready(owner);
       });
 }
 
 entry_receiver::~entry_receiver() {
+  entry_list::access{*list_}.table.hold_notices(false);
   entry_list::access{*list_}.sync.on_receiver(false, list_->all.memory().home().clock.now());
 }
 

@@ -118,15 +118,23 @@ void entry_table::unlink(record& removed) {
   if (removed.older_) removed.older_->newer_ = removed.newer_;
   --state.size;
   --size_;
+  std::size_t untold = 0;
+  ++last_removal_;
   for (follow* const each : state.followers) {
     if (each->seen_ < removed.position_) continue;
-    if (each->removed_.empty()) holders_.emplace(each->number_, each);
-    const std::size_t capacity = each->removed_.capacity();
-    each->removed_.push_back(removed.value);
-    if (const std::size_t growth = each->removed_.capacity() - capacity)
-      memory_ += growth * sizeof(listed_ptr);
+    if (each->first_removal_ == 0) {
+      each->first_removal_ = last_removal_;
+      holders_.emplace(each->number_, each);
+    }
     each->held_bytes_ += removed.value->bytes;
+    ++untold;
     wake(*each);
+  }
+  if (untold > 0) {
+    if (!state.removals) state.removals = std::make_unique<std::map<std::uint64_t, removal>>();
+    state.removals->emplace_hint(state.removals->end(), last_removal_,
+                                 removal{removed.value, removed.position_, untold});
+    memory_ += removal_bytes;
   }
   effects_.released.push_back(std::move(removed.value));
   erase_if_unused(*removed.key_);
@@ -192,11 +200,26 @@ entry_changes entry_table::take(follow& of) {
 }
 
 std::vector<listed_ptr> entry_table::take_removed(follow& of) {
-  if (of.removed_.empty()) return {};
+  std::vector<listed_ptr> taken;
+  if (of.first_removal_ == 0) return taken;
+  auto& all = of.key_->second.removals;
+  for (auto next = all->lower_bound(std::exchange(of.first_removal_, 0)); next != all->end();) {
+    const auto each = next++;
+    if (of.seen_ < each->second.position) continue;
+    taken.push_back(each->second.value);
+    if (--each->second.untold > 0) continue;
+    all->erase(each);
+    memory_ -= removal_bytes;
+  }
+  if (all->empty()) all.reset();
   holders_.erase(of.number_);
-  memory_ -= of.removed_.capacity() * sizeof(listed_ptr);
   of.held_bytes_ = 0;
-  return std::exchange(of.removed_, {});
+  return taken;
+}
+
+entry_table::effects entry_table::take_effects() noexcept {
+  if (holds_notices_) return {{}, std::exchange(effects_.released, {})};
+  return std::exchange(effects_, {});
 }
 
 }  // namespace coppice::detail

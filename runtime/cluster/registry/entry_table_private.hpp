@@ -51,7 +51,7 @@ class entry_table {
     std::uint64_t number_ = 0;
     std::uint64_t seen_ = 0;  ///< a `position_`
     bool is_woken_ = false;
-    std::vector<listed_ptr> removed_;
+    std::uint64_t first_removal_ = 0;  ///< that it has not been told of; 0: none
     std::size_t held_bytes_ = 0;
   };
 
@@ -61,7 +61,7 @@ class entry_table {
     std::vector<listed_ptr> released;  ///< their destruction may run a program's code
   };
 
-  /// `memory`: the sum in which the followers' lists count.
+  /// `memory`: the sum in which the lists of removals count.
   explicit entry_table(std::atomic<std::size_t>& memory);
   ~entry_table();
   entry_table(const entry_table&) = delete;
@@ -79,7 +79,9 @@ class entry_table {
   void remove_follower(follow& removed);
   /// The changes since the last call, in no particular order.
   entry_changes take(follow& of);
-  effects take_effects() noexcept { return std::exchange(effects_, {}); }
+  effects take_effects() noexcept;
+  /// Meanwhile, the woken followers are not listed.
+  void hold_notices(bool on) noexcept { holds_notices_ = on; }
 
   /// In no particular order.
   std::vector<listed_ptr> find(const std::string& key) const;
@@ -92,7 +94,16 @@ class entry_table {
   static void sort(std::vector<listed_ptr>& values);
 
  private:
+  struct removal {
+    listed_ptr value;
+    std::uint64_t position = 0;  ///< of its record
+    std::size_t untold = 0;  ///< followers
+  };
+  /// With its node in the map.
+  static constexpr std::size_t removal_bytes = sizeof(removal) + 5 * sizeof(void*);
   struct key_state {
+    /// By number, for all followers. Null: there are none.
+    std::unique_ptr<std::map<std::uint64_t, removal>> removals;
     record* newest = nullptr;
     std::size_t size = 0;
     std::vector<follow*> followers;
@@ -116,7 +127,8 @@ class entry_table {
   std::map<std::uint64_t, follow*> holders_;
   effects effects_;
   std::size_t size_ = 0;
-  std::uint64_t last_position_ = 0, last_follower_ = 0;
+  std::uint64_t last_position_ = 0, last_follower_ = 0, last_removal_ = 0;
+  bool holds_notices_ = false;
 };
 
 }  // namespace coppice::detail

@@ -302,13 +302,13 @@ int change_queue(const cluster_config& config, const queue_order& order, const t
            << (order.action == "retry" ? "; --waiting retries waiting messages instead\n" : "\n");
     return exit_usage;
   }
-  if (order.action == "drop" && order.all && !order.yes) {
+  if (order.action == "drop" && (order.all || order.number == "all") && !order.yes) {
     to.err << "this deletes all dead letters of " << order.queue
            << " and cannot be undone: confirm with --yes\n";
     return exit_usage;
   }
   json::object body{{"queue", order.queue}, {"action", order.action}};
-  if (!order.number.empty()) body["number"] = order.number;
+  if (of_letters) body["number"] = order.all ? "all" : order.number;
   const auto got = first_answer(config, "/api/queue", json::serialize(body));
   if (!got || got->status != 200) {
     to.err << (got ? refusal_in(*got) : sentence(got.error())) << '\n';

@@ -189,6 +189,7 @@ class migration {
           nodes_.post("/api/state/migrate", {{"group", group_},
                                              {"action", action},
                                              {"after", after},
+                                             {"confirm", "true"},
                                              {"drained", is_broker_drained ? "true" : "false"}});
       if (!answer) return answer.error();
       const boost::json::value step = boost::json::parse(*answer);
@@ -326,8 +327,8 @@ int reindex_state(const cluster_config& config, const std::string& index, const 
     if (const auto report = catalog_of(config, node, false);
         report && fingerprint_of(report->build, index) != 0)
       return state_failure("'" + index + "' is not an index; " + usage, to);
-  const auto answer =
-      state_reader{config}.post("/api/state/migrate", {{"group", index}, {"action", "refresh"}});
+  const auto answer = state_reader{config}.post(
+      "/api/state/migrate", {{"group", index}, {"action", "refresh"}, {"confirm", "true"}});
   if (!answer) return state_failure(sentence(answer.error()) + '\n' + usage, to);
   to.out << index << " is being compared with the records, and refuses queries meanwhile; "
          << "`coppice status` shows the progress\n";

@@ -82,8 +82,9 @@ result<void> injected_fault::inject() {
   replaced_ = process;
   if (what_.kind == fault_kind::segv) return send_signal(*process, SIGSEGV);
   if (what_.kind != fault_kind::restart) return send_signal(*process, SIGKILL);
-  return post_to(what_.node, "/api/restart",
-                 boost::json::serialize(boost::json::object{{"node", what_.node}}));
+  return post_to(
+      what_.node, "/api/restart",
+      boost::json::serialize(boost::json::object{{"node", what_.node}, {"confirm", "true"}}));
 }
 
 result<void> injected_fault::cut() {

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/deploy/host_plan_private.hpp>
 
-#include <coppice/runtime/command/group_hosting.hpp>
+#include <coppice/runtime/command/admin/groups.hpp>
+#include <coppice/runtime/http/admin/group_hosting_private.hpp>
 
 #include <algorithm>
 #include <map>
@@ -150,7 +151,7 @@ class host_check {
     if (hosts.empty() && role.empty()) return;
     if (has_untouched_node(role, [](const planned_host& x) { return !x.running && !x.is_stopped; }))
       return;  // that node does not answer, and may host the group
-    const std::string subject = "the group " + group_with_role(path, role);
+    const std::string subject = "the group " + http::group_with_role(path, role);
     const std::string advice =
         role.empty()
             ? "keep the group in the program of a node"
@@ -182,7 +183,7 @@ class host_check {
       if (task.action != node_action::restart && task.action != node_action::start) continue;
       if (successors.contains(task.node)) return;
       if (hosts.erase(task.node) == 0 || !hosts.empty()) continue;
-      found_.refusals.insert("the group " + group_with_role(path, group.role.value_or("")) +
+      found_.refusals.insert("the group " + http::group_with_role(path, group.role.value_or("")) +
                              " would have no host between the restart of " + task.node +
                              " and the start of " + joined(successors, " or ") +
                              ": deploy its new host first, and take it from " + task.node +

@@ -136,7 +136,8 @@ result<void> restart_command::check_groups_stay() const {
     if (!node) continue;
     const auto now = await_peer_groups(config_, *node, removed);
     if (!now) continue;  // a broken node can be removed
-    if (const std::string paths = only_here(*now, paths_hosted_by(*now), removed); !paths.empty())
+    if (const std::string paths = only_here(now->report, paths_hosted_by(now->report), removed);
+        !paths.empty())
       return error{errc::failed, "without " + name + " no running node serves " + paths +
                                      ": add its replacement first, or confirm with --yes"};
   }
@@ -157,7 +158,7 @@ int restart_command::perform(const rolling::step& step) const {
   if (step.what == rolling::step::kind::restart) {
     const auto node = up_.running_entry(step.node);
     if (!node) return failed(to_, step.node, sentence(node.error()));
-    return post(config_, *node, "/api/restart", "node", step.node, "is restarted", to_);
+    return post(config_, *node, "/api/restart", "node", step.node, "is restarted", to_, true);
   }
   const bool added = step.what == rolling::step::kind::start;
   if (added ? !up_.start(step.node) : !up_.stop(step.node) && up_.process_of(step.node).kept)

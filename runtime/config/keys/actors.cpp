@@ -28,7 +28,7 @@ constexpr key actors_keys[] = {
      .what = "The maximum total size of the messages in an actor's mailbox, unless the actor's "
              "options override it.",
      .why = "The default far exceeds normal backlogs, and keeps a slow receiver of large "
-            "messages from exhausting memory.",
+            "messages from exhausting memory. Under a memory limit, it is at most a tenth of that.",
      .unit = "bytes",
      .range = {64 * KiB, 1'024 * GiB}},
     {.name = "mailbox_reserve_bytes",

@@ -84,7 +84,8 @@ constexpr key node_keys[] = {
      .what = "The environment variable or file holding the token that HTTP clients must present, "
              "not the token itself. It is read on demand. With http_tls it is required only for "
              "full access without an admin's certificate.",
-     .why = "By default requests are unauthenticated, so only loopback is allowed.",
+     .why = "Without it, a node generates a token for changes and stored data, and any local user "
+            "may read the rest.",
      .range = text_length,
      .looks = &secret_reference,
      .example = "\"env:SHOP_HTTP_TOKEN\""},

@@ -69,10 +69,11 @@ function showOutcome(text) {
 
 async function run(attempt) {
   const {node, action} = attempt;
+  const body = {...action.body, ...(attempt.error?.needsConfirmation && {confirm: 'true'})};
   Object.assign(attempt, {running: true, error: null});
   redraw();
   try {
-    showOutcome(action.done(await request(nodeUrl(node.name, action.route), action.body ?? {})));
+    showOutcome(action.done(await request(nodeUrl(node.name, action.route), body)));
     if (pending === attempt) dialog().close();
   } catch (error) {
     if ([0, 502, 504].includes(error.status))
@@ -86,6 +87,7 @@ async function run(attempt) {
 
 function confirmation(attempt) {
   const {action, running, error} = attempt;
+  const label = error?.needsConfirmation ? `${action.label} anyway` : action.label;
   return [
     h('h2', {id: 'dialog-title'}, `${action.title}?`),
     h('p', {id: 'dialog-effect'}, action.effect),
@@ -96,7 +98,7 @@ function confirmation(attempt) {
       h(
         'div.buttons',
         button(running || error ? 'Close' : 'Cancel', () => dialog().close(), {autofocus: ''}),
-        button(running ? 'Working…' : action.label, () => run(attempt), {
+        button(running ? 'Working…' : label, () => run(attempt), {
           disabled: running,
           class: action.danger ? 'primary danger' : 'primary',
         }),

@@ -1,15 +1,28 @@
 // SPDX-License-Identifier: BSD-3-Clause
-// Requests to the node that served the page. The token is kept in this module and nowhere else.
+// Requests to the node that served the page. A typed token is kept in this module and nowhere else.
 
 const timeoutMs = 10_000;
 let token = '';
 
+/** The link of `coppice up` has a token, which must survive a reload but not stay in the address. */
+function takeTokenFromLink() {
+  const linked = /^#token=([0-9a-f]+)$/.exec(location.hash)?.[1];
+  if (linked) {
+    sessionStorage.setItem('token', linked);
+    history.replaceState(null, '', '#/');
+  }
+  token = linked ?? (token || (sessionStorage.getItem('token') ?? ''));
+}
+takeTokenFromLink();
+addEventListener('hashchange', takeTokenFromLink);
+
 class ApiError extends Error {
   /** Status 0 means that no response arrived. */
-  constructor(status, message, hint = '') {
+  constructor(status, message, hint = '', needsConfirmation = false) {
     super(message);
     this.status = status;
-    this.hint = hint;
+    this.hint = needsConfirmation ? '' : hint;
+    this.needsConfirmation = needsConfirmation;
   }
 }
 
@@ -63,5 +76,6 @@ export async function request(url, body) {
     throw new ApiError(response.status, `the response (status ${response.status}) is not JSON`);
   }
   if (response.ok) return parsed;
-  throw new ApiError(response.status, parsed?.error ?? `status ${response.status}`, parsed?.hint);
+  const message = parsed?.error ?? `status ${response.status}`;
+  throw new ApiError(response.status, message, parsed?.hint, parsed?.needs_confirmation);
 }

@@ -22,7 +22,7 @@ function letterActions(cluster, host, queue, number) {
     title: `${verb} ${all ? 'all dead letters' : `dead letter ${number}`} of ${queue}`,
     effect,
     route: 'queue',
-    body: {queue, action: verb.toLowerCase(), ...(!all && {number: String(number)})},
+    body: {queue, action: verb.toLowerCase(), number: all ? 'all' : String(number)},
     danger: verb === 'Drop',
     done: ({changed, overtaken}) =>
       `${past} ${plural(changed, 'dead letter')} of ${queue}.` +

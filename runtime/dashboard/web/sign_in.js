@@ -23,7 +23,14 @@ export function signIn(resource, close) {
       'div.card.padded',
       h('img', {src: 'dashboard/icon.svg', alt: '', width: 40, height: 40}),
       h('h1', 'Sign in to Coppice'),
-      h('p', 'Enter the token that this node’s ', h('code', 'http_token'), ' setting refers to.'),
+      h(
+        'p',
+        'Enter the token that this node’s ',
+        h('code', 'http_token'),
+        ' setting refers to. Without that setting, it is in the file ',
+        h('code', '<cluster>.token'),
+        ' beside the store.',
+      ),
       form(
         onsubmit,
         field(

@@ -33,8 +33,8 @@ class dedup_table {
   };
 
   /// False if a request could overtake a read that an earlier incarnation answered without storing
-  /// the reply. If that reply were lost, a retry of the read would see later changes. Also false
-  /// behind a one-way message that has not been executed, because that may still be retried. The
+  /// the reply. If that reply were lost, a retry of the read would see later changes. Behind an
+  /// unanswered one-way message, which may be dropped or held, it is false after any gap. The
   /// node must send the request again once it has the earlier replies.
   bool is_in_sequence(const call_mark& which);
   /// One node's requests for one key are executed in the order of their ids.

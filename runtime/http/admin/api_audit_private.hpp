@@ -16,11 +16,15 @@ namespace coppice::http {
 /// The fields of a POST's body, and the first mistake that was found in it.
 class posted_body {
  public:
-  explicit posted_body(const std::string& text);
+  /// `members`: the known ones, separated by spaces. An unknown or empty one is a mistake, because
+  /// without it the request might apply to more than its client meant.
+  posted_body(const std::string& text, std::string_view members);
 
   /// Empty if the field is absent.
   std::string operator[](const std::string& name) const { return value_of(fields_, name); }
   const std::map<std::string, std::string>& fields() const noexcept { return fields_; }
+
+  bool is_confirmed() const { return (*this)["confirm"] == "true"; }
 
   void require(bool holds, std::string_view mistake);
   /// Empty if there is none.
@@ -46,12 +50,15 @@ class audited_response {
   static audited_response failed(attempt what, const error& why);
   /// Status 400 for the body's mistake. `example` is a correct body.
   static audited_response refused(attempt what, const posted_body& body, std::string_view example);
+  /// Status 409, for a request that the operator has to confirm.
+  static audited_response unconfirmed(attempt what, const std::string& why);
   /// Only for a step of a long operation that has changed nothing. Its last step has a record.
   static audited_response unrecorded_step(response reply);
 
  private:
   friend response serve_audited(audited_response (*route)(node_view&, posted_body&),
-                                node_view& node, const api::audit& tell, const request& asked);
+                                std::string_view members, node_view& node, const api::audit& tell,
+                                const request& asked);
 
   explicit audited_response(response reply) : reply_(std::move(reply)) {}
 
@@ -62,7 +69,7 @@ class audited_response {
 using audited_route = audited_response(node_view& node, posted_body& body);
 
 /// The caller has authorised the request.
-response serve_audited(audited_route* route, node_view& node, const api::audit& tell,
-                       const request& asked);
+response serve_audited(audited_route* route, std::string_view members, node_view& node,
+                       const api::audit& tell, const request& asked);
 
 }  // namespace coppice::http

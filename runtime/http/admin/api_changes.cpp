@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/admin/api_changes_private.hpp>
 
+#include <coppice/runtime/http/admin/group_hosting_private.hpp>
 #include <coppice/runtime/http/key_text_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
@@ -13,6 +14,12 @@ namespace json = boost::json;
 
 namespace {
 
+/// The groups that would have no host while this node is out of service.
+std::string groups_served_only_by(node_view& node) {
+  const group_report report = node.groups();
+  return report.draining ? "" : only_here(report, paths_hosted_by(report));
+}
+
 /// For what is done to the node itself. `state` is the key of the response.
 audited_response steer_node(node_view& node, const posted_body& body, const char* action,
                             const char* state, result<void> (node_view::*how)()) {
@@ -23,6 +30,10 @@ audited_response steer_node(node_view& node, const posted_body& body, const char
     const std::string why = "this is the node '" + me + "', not '" + named + "'";
     return {{action, named}, why, refusal(409, why, example)};
   }
+  if ((how == &node_view::drain || how == &node_view::restart) && !body.is_confirmed())
+    if (const std::string paths = groups_served_only_by(node); !paths.empty())
+      return audited_response::unconfirmed({action, me},
+                                           me + " is the last node that serves " + paths);
   if (const auto done = (node.*how)(); !done)
     return audited_response::failed({action, me}, done.error());
   return audited_response::done({action, me}, as_json({{state, me}}, 202));
@@ -66,6 +77,11 @@ audited_response migrate_state(node_view& node, posted_body& body) {
   if (!body.mistake().empty())
     return audited_response::refused(what, body,
                                      R"({"group":"pages","action":"convert","after":"ab"})");
+  if (!body.is_confirmed() && node.status().has_other_builds)
+    return audited_response::unconfirmed(
+        what,
+        "the nodes run different builds, and one of them may be unable to read the result; "
+        "`coppice state migrate` compares their types");
   if (action == "refresh") return refresh_catalog(node, body, what);
   const auto step = node.migrate_state(group, key_from_text(body["after"]));
   if (!step) return audited_response::failed(what, step.error());

@@ -21,14 +21,10 @@ response json_text_or_refusal(const result<std::string>& text) {
   return {.body = to_utf8(*text) + '\n'};
 }
 
-/// An unknown name is refused, because a misspelt filter would select all messages.
-result<waiting_selection> waiting_selection_in(const std::map<std::string, std::string>& given,
-                                               std::initializer_list<std::string_view> known) {
+result<waiting_selection> waiting_selection_in(const std::map<std::string, std::string>& given) {
   waiting_selection chosen{.queue = value_of(given, "queue"), .after = value_of(given, "after")};
   if (chosen.queue.empty()) return error{errc::invalid, "the request needs a `queue`"};
   for (const auto& [name, text] : given) {
-    if (std::ranges::count(known, name) == 0)
-      return error{errc::invalid, "the parameter '" + name + "' is unknown"};
     if (name == "key") chosen.key = key_from_text(text);
     if (name != "number" && name != "limit") continue;
     const auto number = number_in(text);
@@ -124,15 +120,16 @@ response show_letters(node_view& node, const api::audit& tell, const request& as
 
 audited_response change_queue(node_view& node, posted_body& body) {
   const std::string queue = body["queue"], action = body["action"], text = body["number"];
-  const auto number = text.empty() ? std::optional<std::uint64_t>{0} : number_in(text);
-  const bool is_known =
-      action == "retry" || action == "drop" || action == "pause" || action == "resume";
-  body.require(!queue.empty() && is_known && number,
-               "the body needs a queue and a known action, and `number` must be valid");
+  const auto number = number_in(text);
+  const bool is_of_letters = action == "retry" || action == "drop";
+  const bool is_known = is_of_letters || action == "pause" || action == "resume";
+  body.require(!queue.empty() && is_known, "the body needs a queue and a known action");
+  body.require(is_of_letters ? number || text == "all" : text.empty(),
+               "`retry` and `drop` need a `number`, which is a dead letter's or `all`");
   if (!body.mistake().empty())
     return audited_response::refused({is_known ? action : "queue", queue}, body,
                                      R"({"queue":"hooks","action":"retry","number":"17"})");
-  const audited_response::attempt what{action, queue + (text.empty() ? "" : ' ' + text)};
+  const audited_response::attempt what{action, queue + (number ? ' ' + text : "")};
   const auto changed = node.apply_to_queue(queue, action, number.value_or(0));
   if (!changed) return audited_response::failed(what, changed.error());
   json::object reply{{"queue", queue}, {"changed", changed->changed}};
@@ -141,18 +138,21 @@ audited_response change_queue(node_view& node, posted_body& body) {
 }
 
 response show_waiting(node_view& node, const request& asked) {
-  const auto chosen = waiting_selection_in(asked.query, {"queue", "key", "after", "limit"});
-  if (!chosen) return refusal(400, chosen.error().why()->what, "?queue=hooks&key=ann&limit=100");
+  constexpr std::string_view example = "?queue=hooks&key=ann&limit=100";
+  for (const auto& [name, text] : asked.query)
+    if (name != "queue" && name != "key" && name != "after" && name != "limit")
+      return refusal(400, "the parameter '" + name + "' is unknown", example);
+  const auto chosen = waiting_selection_in(asked.query);
+  if (!chosen) return refusal(400, chosen.error().why()->what, example);
   return json_text_or_refusal(node.waiting_json(*chosen));
 }
 
 audited_response retry_waiting(node_view& node, posted_body& body) {
   audited_response::attempt what{"waiting/retry", body["queue"]};
-  const auto chosen = waiting_selection_in(body.fields(), {"queue", "key", "number"});
-  if (!chosen) {
-    body.require(false, chosen.error().why()->what);
+  const auto chosen = waiting_selection_in(body.fields());
+  if (!chosen) body.require(false, chosen.error().why()->what);
+  if (!body.mistake().empty())
     return audited_response::refused(what, body, R"({"queue":"hooks","key":"ann"})");
-  }
   if (chosen->number != 0) what.target += ' ' + std::to_string(chosen->number);
   if (const std::optional<std::string>& key = chosen->key)
     what.target += " key " + key_to_text(*key);
@@ -165,11 +165,11 @@ audited_response retry_waiting(node_view& node, posted_body& body) {
 
 audited_response drop_waiting(node_view& node, posted_body& body) {
   audited_response::attempt what{"waiting/drop", body["queue"]};
-  const auto chosen = waiting_selection_in(body.fields(), {"queue", "number"});
-  if (!chosen || chosen->number == 0) {
-    body.require(false, chosen ? "the request needs a `number`" : chosen.error().why()->what);
+  const auto chosen = waiting_selection_in(body.fields());
+  if (!chosen) body.require(false, chosen.error().why()->what);
+  else body.require(chosen->number != 0, "the request needs a `number`");
+  if (!body.mistake().empty())
     return audited_response::refused(what, body, R"({"queue":"hooks","number":"17"})");
-  }
   what.target += ' ' + std::to_string(chosen->number);
   const auto outcome = node.apply_to_queue(chosen->queue, "drop_waiting", chosen->number);
   if (!outcome) return audited_response::failed(what, outcome.error());

@@ -65,6 +65,7 @@ result<std::shared_ptr<stream>> tail_route::add(const std::string& path) {
   auto opened = node_.open_tail(path);
   if (!opened) return opened.error();
   const client added{std::move(*opened), std::make_shared<stream>()};
+  added.records->allow_gaps();
   added.records->push(
       boost::json::serialize(boost::json::object{{"following", to_utf8(path)},
                                                  {"class", to_utf8(added.tail->actor_class)},

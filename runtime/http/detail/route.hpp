@@ -45,6 +45,7 @@ struct route_call {
   const actor_base* router;
   std::optional<reply_slot<http::response>> slot;  ///< none for a frame
   unsigned status = 200;  ///< of a success
+  bool is_read = false;  ///< the request is a GET or a HEAD
   const http::origin_policy* origins = nullptr;  ///< the router's; null for a frame
   request_traits traits;
   std::function<void(const http::response&, const cause_ptr&)> to_socket;
@@ -155,7 +156,7 @@ struct route_authentication {
   std::function<void(cell& asker, const http::request&, std::int64_t ms, continuation)> check{};
   /// False if the check returns `result<void>`, as one that verifies a webhook's signature does.
   bool has_caller = true;
-  bool signed_body = false;  ///< see `route_group_options`
+  bool signed_body = false, query_fields = false;  ///< see `route_group_options`
 };
 
 template <class E, class Field>

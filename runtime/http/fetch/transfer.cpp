@@ -107,21 +107,12 @@ std::size_t take_header(char* data, std::size_t, std::size_t size, void* to) {
   return size;
 }
 
-/// Null without TLS. The local port would not do, because libcurl 7.88 omits it after a reuse.
-const void* tls_connection_of(CURL* handle) {
-  const curl_tlssessioninfo* session = nullptr;
-  curl_easy_getinfo(handle, CURLINFO_TLS_SSL_PTR, &session);
-  return session ? session->internals : nullptr;
-}
-
 /// libcurl resends a request if a reused connection fails. The server may have handled it, so only
 /// idempotent requests are allowed to be resent.
 int before_it_is_sent(void* of, char*, char*, int, int) {
   auto& t = *static_cast<transfer*>(of);
   const bool again = t.times_sent++ > 0;
   t.header_complete = false;
-  t.connection = tls_connection_of(t.at);
-  if (t.connection) t.sent_at = std::chrono::steady_clock::now();
   return again && !t.what.idempotent() ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
 }
 
@@ -256,7 +247,7 @@ std::unique_ptr<transfer> transfer::finish(CURLcode how, const client_options& o
       tunnel_status >= 300 && times_sent == 0
           ? "the proxy has refused the tunnel with status " + std::to_string(tunnel_status)
           : curl_easy_strerror(how);
-  if (how == CURLE_OK || (header_complete && libcurl::is_early_response(at, how))) {
+  if (how == CURLE_OK) {
     if (!header_complete) end_header(*this);  // libcurl accepts a response without the empty line
     if (redirecting) return follow_redirect(options);
     for (const auto& [name, value] : answer.headers)

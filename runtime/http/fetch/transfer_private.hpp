@@ -46,9 +46,6 @@ struct transfer {
   const std::string host = host_of(what.url);  ///< including the scheme and port
   CURL* at = nullptr;  ///< null while queued for its host
   long times_sent = 0;
-  std::chrono::steady_clock::time_point sent_at{};
-  const void* connection = nullptr;  ///< identifies the TLS connection it was sent on; not owned
-  bool on_silent_connection = false;
   std::uint32_t redirects = 0;  ///< followed before this request
   bool follows_redirects = false;
   bool header_complete = false;  ///< any further fields are trailers

@@ -94,6 +94,19 @@ void reject_contradictions(const detail::route& route, const request& asked,
     check(route.idempotency_key, key_in_header(header->second), "the header Idempotency-Key");
 }
 
+void reject_query_fields(const detail::route& route, const request& asked,
+                         const detail::bound_fields& bound, const detail::json_document& body) {
+  const detail::json_value fields = body.root();
+  for (const auto& [name, value] : asked.query) {
+    const auto is_same_field = [&name](const auto& each) { return each.first == name; };
+    if (std::ranges::count(route.fields, name) == 0 || std::ranges::any_of(bound, is_same_field) ||
+        (fields.member(name) && agrees_with_body(route, name, value, fields)))
+      continue;
+    throw detail::json_mistake{name,
+                               "is in the query of a request with a body; send it in the body"};
+  }
+}
+
 void add_query_and_headers(const detail::route& route, const request& asked,
                            detail::json_document& body) {
   boost::json::object& fields = body.tree().get_object();

@@ -21,5 +21,8 @@ void add_query_and_headers(const detail::route& route, const request& asked,
 /// for it. Otherwise null.
 std::unique_ptr<const detail::request_key> key_beside_event(const detail::route& route,
                                                             const request& asked);
+/// Throws `json_mistake` if the query would set a field that is not `bound`.
+void reject_query_fields(const detail::route& route, const request& asked,
+                         const detail::bound_fields& bound, const detail::json_document& body);
 
 }  // namespace coppice::http

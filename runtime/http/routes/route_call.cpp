@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/routes/route_call_private.hpp>
 
+#include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
+#include <coppice/actors/detail/memory_pressure.hpp>
+#include <coppice/actors/log.hpp>
 #include <coppice/runtime/http/origin_policy_private.hpp>
 #include <coppice/runtime/http/routes/field_sources_private.hpp>
 #include <coppice/runtime/http/routes/json_document_private.hpp>
@@ -40,6 +44,8 @@ void forward_input(const detail::route& to, detail::cell& asker, const route_inp
   try {
     if (from.asked && from.rejects_contradictions) reject_contradictions(to, *from.asked, input);
     if (from.asked && !to.has_signed_body()) {
+      if (to.group && !to.is_public && !to.group->query_fields && !from.asked->body.empty())
+        reject_query_fields(to, *from.asked, from.bound, input);
       add_query_and_headers(to, *from.asked, input);
       call.key = key_beside_event(to, *from.asked);
     }
@@ -97,6 +103,14 @@ route_call::~route_call() = default;
 
 void route_call::respond(http::response with, const cause_ptr& why) {
   if (!slot) return to_socket(with, why);
+  // A busy listener counts its responses late, while their handlers keep making more.
+  if (with.body.size() >= large_reply_bytes && !with.records &&
+      cell_of::get(*router).home().reserve->lacks_memory(backlog_kib_under_pressure,
+                                                         in_kib(with.body.size()))) {
+    auto afterwards = std::move(with.afterwards);
+    with = http::problem(http::no_memory_for_response(is_read));
+    with.afterwards = std::move(afterwards);
+  }
   slot->answer(origins->finish(traits, std::move(with)));
 }
 

@@ -167,6 +167,7 @@ void router::on(request asked, reply_slot<response> slot) {
   const detail::route_list& api = impl_->api;
   detail::route_call call{*this, std::move(slot), impl_->origins.get(),
                           detail::request_traits::of(asked)};
+  call.is_read = is_read_method(asked.method);
   route_table::match found = impl_->table.find(asked.method, path_segments(asked));
   if (asked.method == "OPTIONS" && impl_->origins->allows(call.traits.origin))
     return call.respond(origin_policy::preflight(call.traits, found.allowed));

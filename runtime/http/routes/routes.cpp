@@ -35,6 +35,7 @@ detail::route_list& routes::list() {
 
 route_group routes::add_group(detail::route_authentication check, group_options options) {
   check.signed_body = options.signed_body;
+  check.query_fields = options.query_fields;
   list().has_groups = true;
   route_group made{options_};
   made.parent_ = own_;

@@ -41,7 +41,7 @@ int log_file::open() {
   if (const auto folder = std::filesystem::path{path_}.parent_path(); !folder.empty())
     std::filesystem::create_directories(folder, ignored);
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-vararg)
-  const int opened = ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0666);
+  const int opened = ::open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, mode_);
   if (opened < 0) return errno;
   struct stat found {};
   if (::fstat(opened, &found) != 0) {
@@ -51,6 +51,7 @@ int log_file::open() {
   }
   if (file_ >= 0) ::close(file_);
   file_ = opened;
+  if (S_ISREG(found.st_mode)) mode_ = found.st_mode & ACCESSPERMS;
   device_ = found.st_dev;
   inode_ = found.st_ino;
   regular_ = S_ISREG(found.st_mode);

@@ -51,6 +51,7 @@ class log_file {
   const std::string path_;
   const log_file_bounds bounds_;
   int file_;
+  mode_t mode_ = 0600;  ///< for a new file; a rotation keeps that of the previous one
   dev_t device_{};
   ino_t inode_{};
   bool regular_ = false;

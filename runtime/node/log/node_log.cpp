@@ -284,7 +284,7 @@ void node_log::on_missing_worker(const std::string& why) noexcept {
 void node_log::on_log(const log_record& r) noexcept {
   timeline.on_log(r);
   if (r.level < options_.log.level) return;
-  const auto left_out = admit(r.type());
+  const auto left_out = r.is_from_runtime ? admit(r.type()) : std::optional<std::uint64_t>{0};
   if (!left_out) return;
   const detail::written_record as = detail::written(r);
   if (options_.log.json) {

@@ -2,6 +2,7 @@
 // The list of a node's problems, from which its status, its dashboard and its alert are derived.
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
+#include <coppice/actors/detail/mailbox_reserve_private.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/base/quoting_private.hpp>
 #include <coppice/runtime/cluster/registry/entry_lists_private.hpp>
@@ -18,7 +19,9 @@ namespace coppice {
 namespace {
 
 void add_findings(detail::core& core, const std::string& node, http::node_status& to) {
-  for (const detail::status_finding& one : core.failures->board().findings(core.clock.read())) {
+  std::vector<detail::status_finding> all = core.failures->board().findings(core.clock.read());
+  if (auto backlog = core.reserve->finding()) all.push_back(std::move(*backlog));
+  for (const detail::status_finding& one : all) {
     to.warnings.push_back(
         detail::escaped("on node " + node + ", " + one.text, detail::escape_style::line));
     if (!one.problem.empty()) to.problems.push_back({one.problem, one.subject, to.warnings.back()});

@@ -14,8 +14,7 @@
 namespace coppice::detail {
 
 /// Registers the topic with its node.
-std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_options& spec,
-                                             const event_type& event, const schema& fields);
+std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_options& spec);
 /// Null unless `address` is a topic's.
 std::shared_ptr<topic_context> find_topic(core& home, const cell* address);
 /// Throws `bad_result` unless `address` is a topic's.
@@ -37,8 +36,7 @@ struct topic_builder {
                   "coppice: a published event outlives this program: give it a `static constexpr "
                   "std::string_view name`");
     if constexpr (replies_done && has_name) {
-      const auto topic =
-          declare_topic(*detail_ref::get(to.self()), spec, event_type_of<E>, schema_of<E>());
+      const auto topic = declare_topic(*detail_ref::get(to.self()), spec);
       const auto feed = to.add<topic_feed<E>>(
           {.id = derived_id(spec.id, ".feed"), .capacity = lane::max_capacity}, topic);
       topic->set_feed(cell_ptr{detail_ref::get(feed)});

@@ -70,8 +70,7 @@ class subscription_writer final : public actor<store_subscription, subscription_
   bool is_known_ = false;
 };
 
-std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_options& spec,
-                                             const event_type& event, const schema& fields) {
+std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_options& spec) {
   refuse_in_subtree(parent, "topic", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
   if (spec.rank != 0)
@@ -80,7 +79,6 @@ std::shared_ptr<topic_context> declare_topic(const cell& parent, const group_opt
                                ", but only singletons and keyed groups have ranks: remove it, and "
                                "use `role` to choose the topic's nodes",
                            parent.path()}};
-  context_of(parent).check_names_of(event, name_check_for(fields));
   auto topic = std::make_shared<topic_context>(spec.id);
   queue_registry::of(parent.home()).add_topic(spec.id, topic);
   return topic;

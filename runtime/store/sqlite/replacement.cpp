@@ -71,7 +71,7 @@ result<std::unique_ptr<sqlite_replacement>> sqlite_replacement::begin(const std:
   const bool lost_wal = has_lost_wal(path);
   auto ready = make_store_directory(directory_of(made->path_), backup);
   if (ready) ready = check_store_permissions(path);
-  if (ready) ready = made->stage(backup);
+  if (ready) ready = made->stage();
   if (ready) ready = made->lock_old_file();
   if (!ready) return ready.error();
   // Locking has merged the WAL, which would look lost beside the socket of a crashed store.
@@ -79,7 +79,7 @@ result<std::unique_ptr<sqlite_replacement>> sqlite_replacement::begin(const std:
   return made;
 }
 
-result<void> sqlite_replacement::stage(const std::string& backup) {
+result<void> sqlite_replacement::stage() {
   auto staged = staged_file::create(path_);
   if (!staged) return staged.error();
   target_ = std::move(*staged);
@@ -87,12 +87,10 @@ result<void> sqlite_replacement::stage(const std::string& backup) {
   // SQLite gives a WAL the owner and mode of its database.
   if (::stat(path_.c_str(), &model) == 0 || ::stat((path_ + "-wal").c_str(), &model) == 0)
     return target_->copy_permissions(model);
-  struct stat source {};
-  if (::stat(backup.c_str(), &source) != 0) return file_error(backup, "read the file");
   const int found = ::geteuid() == 0 ? ::stat(directory_of(path_).c_str(), &model)
                                      : ::fstat(target_->descriptor(), &model);
   if (found != 0) return file_error(path_, "determine the owner");
-  model.st_mode = (source.st_mode & 0644) | 0600;
+  model.st_mode = S_IRUSR | S_IWUSR;
   return target_->copy_permissions(model);
 }
 

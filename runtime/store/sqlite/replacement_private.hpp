@@ -33,7 +33,7 @@ class sqlite_replacement {
  private:
   explicit sqlite_replacement(std::string path) : path_(std::move(path)) {}
   result<void> lock_old_file();
-  result<void> stage(const std::string& backup);
+  result<void> stage();
   result<void> keep_old_files(const std::string& kept);
 
   const std::string path_;

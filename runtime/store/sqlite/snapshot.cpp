@@ -198,8 +198,10 @@ result<std::unique_ptr<staged_file>> stage_backup(const std::string& path,
     if (::lstat(name.c_str(), &status) == 0)
       return error{errc::invalid, name + ": already exists; choose another name for the backup"};
   auto staged = staged_file::create(path);
-  if (staged && ::stat(store_path.c_str(), &status) == 0)
+  if (staged && ::stat(store_path.c_str(), &status) == 0) {
+    status.st_mode = S_IRUSR | S_IWUSR;
     static_cast<void>((*staged)->copy_permissions(status));  // otherwise it belongs to this user
+  }
   return staged;
 }
 

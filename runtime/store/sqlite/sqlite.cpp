@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/store/sqlite/sqlite_private.hpp>
 
+#include <coppice/runtime/base/staged_file_private.hpp>
 #include <coppice/runtime/store/membership_private.hpp>
 #include <coppice/runtime/store/sqlite/backup_socket_private.hpp>
 #include <coppice/runtime/store/sqlite/connection_private.hpp>
@@ -90,6 +91,8 @@ result<void> sqlite_file::open_and_lock(std::chrono::milliseconds wait, bool may
     return wrong(errc::invalid, "cannot be opened as a store: " + allowed.error().why()->what);
   if (auto complete = check_no_orphaned_wal(path_); !complete) return complete;
   if (auto alone = check_no_members_beside(path_); !alone) return alone;
+  // SQLite would use the umask, and gives the WAL this file's mode. It reports any failure.
+  if (may_make) ::mknod(resolve_links(path_).c_str(), S_IFREG | S_IRUSR | S_IWUSR, 0);
   if (sqlite3_open_v2(
           path_.c_str(), &db_,
           SQLITE_OPEN_READWRITE | (may_make ? SQLITE_OPEN_CREATE : 0) | SQLITE_OPEN_NOMUTEX,

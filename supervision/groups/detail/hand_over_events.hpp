@@ -62,6 +62,7 @@ struct transfer_item {
   std::uint64_t number = 0;  ///< a timer's period, or a request's id
   std::string event{}, shape{}, trace{};
   std::vector<std::byte> fields{};  ///< a ref in them is an index into the page's `refs`
+  std::string names{};  ///< of the fields; see `stored_schema`
 };
 /// A part of what one host passes on to another.
 struct transfer_page {
@@ -78,7 +79,7 @@ extern template struct wire_record<transfer_page>;
 /// How a transfer carries an event. A timer's event needs no `name` for that.
 struct moving_codec {
   const event_type* event = nullptr;  ///< null: it cannot travel
-  std::string (*shape)() = nullptr;
+  const schema& (*fields)() = nullptr;
   void (*encode)(const node* x, writer& to) = nullptr;
   node* (*decode)(reader& from) = nullptr;
   node* (*copy)(const node* x) = nullptr;
@@ -90,7 +91,7 @@ struct timer_codecs {
   static constexpr moving_codec of() {
     if constexpr (!runtime_only<E> && std::is_copy_constructible_v<E>)
       if constexpr (encodable<E>)
-        return {&event_type_of<E>, &shape_of<E>, &event_codec<E>::encode,
+        return {&event_type_of<E>, &field_schema_of<E>, &event_codec<E>::encode,
                 &event_codec<E>::decode_event, &event_node<E>::copy};
     return {};
   }

@@ -43,14 +43,6 @@ class queue_registry;
 class response_window;
 class socket_registry;
 
-/// Lets two nodes find out that their builds have the fields of an event in different places.
-struct field_name_check {
-  std::string names;  ///< their hashes in this build
-  /// Why this build would misread the other one's event; empty if it would not.
-  std::function<std::string(std::string_view shape, std::string_view names)> conflict;
-  std::string readable_names{};  ///< those of all versions that this build can read
-};
-
 /// The builder of a supervisor that has been added, but has not started.
 struct nested_builder {
   std::string path;  ///< of the supervisor
@@ -65,9 +57,6 @@ class node_context final : public core::extension {
   bool has_role(const std::string& role) const;
 
   // These are thread-safe.
-  void check_names_of(const event_type& event, field_name_check check);
-  /// Empty unless `check_names_of` was called for the event.
-  field_name_check names_of(const event_type& event);
   /// A builder has added a child of this type.
   void note_child(const actor_type& type);
   /// The events of those children that can come from other nodes.
@@ -119,7 +108,6 @@ class node_context final : public core::extension {
 
  private:
   std::mutex mutex_;
-  std::unordered_map<const type_id*, field_name_check> name_checks_;
   std::atomic<const actor_type*> last_child_{nullptr};
   std::vector<const event_type*> named_events_;
 

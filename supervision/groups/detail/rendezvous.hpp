@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/actors/detail/route_hash.hpp>
+
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -10,13 +12,6 @@
 /// agree without communicating, and a node that joins or leaves moves only its own keys. The hashes
 /// must be the same in every build, or nodes would forward keys back and forth.
 namespace coppice::detail {
-
-/// FNV-1a, 64 bits.
-constexpr std::uint64_t route_hash(std::string_view text) noexcept {
-  std::uint64_t hash = 0xcbf2'9ce4'8422'2325;
-  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x0000'0100'0000'01b3;
-  return hash;
-}
 
 /// A node that runs a group.
 struct serving_node {

@@ -178,6 +178,7 @@ void print_value(std::ostream& out, const T& value) {
   else if constexpr (std::is_same_v<T, retry_options>)
     out << value.initial_delay.count() << ".." << value.max_delay.count() << " ms x "
         << value.max_attempts;
+  else if constexpr (std::is_same_v<T, restart_option>) out << name(value.value);
   else if constexpr (std::is_enum_v<T>) out << static_cast<int>(value);
   else out << value;
 }

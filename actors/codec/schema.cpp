@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/actors/codec/schema.hpp>
 
+#include <coppice/actors/detail/route_hash.hpp>
 #include <coppice/actors/detail/shape_versions_private.hpp>
-#include <coppice/supervision/groups/detail/node_context.hpp>
-#include <coppice/supervision/groups/detail/rendezvous.hpp>
 
 #include <algorithm>
 
@@ -84,12 +83,13 @@ const schema* new_schema(const schema_source& from) {
   return made.release();
 }
 
-field_name_check name_check_for(const schema& own) {
-  return {own.names,
-          [&own](std::string_view shape, std::string_view names) {
-            return schema_conflict({shape, names}, own);
-          },
-          own.readable().names};
+std::string moved_field(stored_schema theirs, const schema& own) {
+  if (theirs.names == own.names || !is_well_formed(theirs.shape) ||
+      theirs.names.size() != parse_shape(theirs.shape).end_name * name_bytes)
+    return {};
+  const shape_match match = match_versions(own.readable().shape, theirs.shape);
+  if (!match.missing_version.empty()) return {};
+  return field_move_conflict(match.written, theirs.names, match.reading, own.readable());
 }
 
 std::string schema_conflict(stored_schema stored, const schema& own) {
@@ -107,8 +107,7 @@ std::string schema_conflict(stored_schema stored, const schema& own) {
   if (!match.missing_version.empty()) return match.missing_version;
   if (auto why = shapes_differ(shape_text(match.reading), shape_text(match.written)))
     return "a type has changed: " + *why;
-  if (stored.names.size() != theirs.end_name * name_bytes) return {};
-  return field_move_conflict(match.written, stored.names, match.reading, own.readable());
+  return moved_field(stored, own);
 }
 
 }  // namespace coppice::detail
