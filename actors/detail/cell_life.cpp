@@ -122,7 +122,7 @@ void cell::mark_stop(exit_reason why, tick until) noexcept {
 
 void cell::stop_if_idle() noexcept {
   if (state() == cell_state::running && stop_wanted_ && !turns_ && !closing_ && !in_hand_ &&
-      (waits() == 0 || !more().asks_until))
+      !more().runs_delayed_continuations && (waits() == 0 || !more().asks_until))
     run_stopping();
 }
 

@@ -169,6 +169,7 @@ struct extras : pool_allocated {
   std::atomic<std::uint64_t> ticks{0};  ///< of periodic timers, among the handled messages
   std::vector<timer_key> held_ticks;
   std::vector<std::uint32_t> delayed_continuations;  ///< by `seq`; see `cell::waits_for_turn`
+  bool runs_delayed_continuations = false;  ///< a stop waits for the last of them
   std::unique_ptr<leftover> left;
   node_queue interleaved;  ///< held events that may be handled while a turn waits
   /// The held events have been looked through for such, or for those that delay a stop.

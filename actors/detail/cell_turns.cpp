@@ -469,12 +469,14 @@ bool cell::waits_for_turn(const waiting& continuation) const noexcept {
 }
 
 [[gnu::noinline]] void cell::run_delayed_continuations() {
+  extras_->runs_delayed_continuations = true;
   for (const std::uint32_t seq : std::exchange(extras_->delayed_continuations, {})) {
     waiting* const w = closing_ ? nullptr : find_wait(seq);
     if (!w) continue;
     if (this_worker.mark) this_worker.mark->next_signal();
     complete(*w);
   }
+  extras_->runs_delayed_continuations = false;
 }
 
 [[gnu::noinline]] void cell::run_continuation(waiting& w) {

@@ -107,8 +107,7 @@ int main(int argc, char** argv) {
   return shop.run(argc, argv, [end = shop.end()](coppice::children& c) {
     c.strategy(coppice::rest_for_one);  // couriers depend on the depot, not the reverse
     auto home = c.add<depot>("depot");
-    auto couriers = c.dynamic<courier, carry>(
-        {.own = {.id = "couriers"}, .child = {.restart = coppice::transient}}, home);
+    auto couriers = c.dynamic<courier, carry>({.own = {.id = "couriers"}}, home);
     auto clerks = c.subtree("office", [](coppice::children& office) {
       return std::vector{office.add<clerk>("ann"), office.add<clerk>("bo")};
     });

@@ -2,6 +2,7 @@
 #include <coppice/runtime/cluster/group_client_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
+#include <coppice/actors/detail/leftover_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/runtime/cluster/stop_sequence_private.hpp>
 #include <coppice/supervision/children.hpp>
@@ -10,7 +11,9 @@
 
 #include <algorithm>
 #include <deque>
+#include <memory>
 #include <optional>
+#include <tuple>
 #include <utility>
 
 namespace coppice::detail {
@@ -225,13 +228,21 @@ class group_client final : public supervisor {
     return "this node is still waiting to hear from its peers";
   }
 
+  /// A router of replicas takes over the waiting one-way messages, and a keyed one holds them
+/// again.
   void serve() {
+    auto backlog = std::make_unique<leftover>();
+    backlog->from = cell_ptr{cell_};
+    node** last = &backlog->messages;
     for (held& x : std::exchange(held_, {})) {
       const bool is_request = has_caller(*x.message);
       if (refusal_) {
         refuse_unrouted(x.message, *cell_, *refusal_);
+      } else if (found_.router && !is_request && kind_ == group_kind::replicas) {
+        *std::exchange(last, &x.message->next) = x.message;
+        *last = nullptr;
       } else if (found_.router) {
-        found_.router->send(x.message);
+        found_.router->admit(x.message);
       } else if (is_request && due_of(*x.message) <= cell_->now()) {
         refuse_unrouted(x.message, *cell_, error{errc::expired, why_held(), target_});
       } else {
@@ -241,6 +252,8 @@ class group_client final : public supervisor {
       }
       if (!is_request) room_.remove();
     }
+    if (backlog->messages && found_.router->push_system(backlog.get()))
+      std::ignore = backlog.release();
   }
 
   void wake_by(tick due) {

@@ -53,7 +53,9 @@ result<http::response> node_call::send_with_token(const sender& send, http::clie
   http::call request = *this;
   if (generated) request.token = *generated;
   auto answer = send(session, request);
-  if (generated || !answer || answer->status != 401) return answer;
+  if (!answer || answer->status != 401) return answer;
+  if (generated)
+    return error{errc::failed, "the node refuses the token in " + file + ": see `coppice status`"};
   return error{errc::failed,
                "this needs the node's HTTP token: " + to_string(generated.error().why()) +
                    "; run the command as the node's user on its machine, or set `http_token` in "

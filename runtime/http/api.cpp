@@ -124,25 +124,30 @@ response api::operator()(const request& asked) {
     bool for_everyone;
     response (*answer)(implementation&, const request&);
     audited_route* change = nullptr;  ///< instead of `answer`
-    std::string_view members{};  ///< of its body
+    std::string_view members{};  ///< of a POST's body, or of the query of a GET
   };
   static constexpr entry entries[] = {
       {"GET", "/health/live", true, [](auto& me, const auto&) { return me.health(true); }},
       {"GET", "/health/ready", true, [](auto& me, const auto&) { return me.health(false); }},
       {"GET", "/health/identity", true, [](auto& me, const auto&) { return me.identity(); }},
       {"GET", "/metrics", false, [](auto& me, const auto&) { return me.metrics(); }},
-      {"GET", "/api/tree", false, [](auto& me, const auto& r) { return me.tree(r); }},
-      {"GET", "/api/tree/follow", false, [](auto& me, const auto& r) { return me.follow(r); }},
-      {"GET", "/api/tail", false, [](auto& me, const auto& r) { return me.tails(r); }},
+      {"GET", "/api/tree", false, [](auto& me, const auto& r) { return me.tree(r); }, nullptr,
+       "path format"},
+      {"GET", "/api/tree/follow", false, [](auto& me, const auto& r) { return me.follow(r); },
+       nullptr, "path format"},
+      {"GET", "/api/tail", false, [](auto& me, const auto& r) { return me.tails(r); }, nullptr,
+       "path"},
       {"GET", "/api/members", false, [](auto& me, const auto&) { return me.members(); }},
       {"POST", "/api/kill", false, [](auto& me, const auto& r) { return me.kill(r); }},
       {"GET", "/api/groups", false, [](auto& me, const auto&) { return report_groups(me.node); }},
       {"GET", "/api/queues", false, [](auto& me, const auto&) { return report_queues(me.node); }},
       {"GET", "/api/letters", false,
-       [](auto& me, const auto& r) { return show_letters(me.node, me.tell, r); }},
+       [](auto& me, const auto& r) { return show_letters(me.node, me.tell, r); }, nullptr,
+       "queue number waiting"},
       {"POST", "/api/queue", false, nullptr, change_queue, "queue action number"},
       {"GET", "/api/waiting", false,
-       [](auto& me, const auto& r) { return show_waiting(me.node, r); }},
+       [](auto& me, const auto& r) { return show_waiting(me.node, r); }, nullptr,
+       "queue key after limit"},
       {"POST", "/api/waiting/retry", false, nullptr, retry_waiting, "queue key number"},
       {"POST", "/api/waiting/drop", false, nullptr, drop_waiting, "queue number"},
       {"GET", "/api/topics", false, [](auto& me, const auto&) { return report_topics(me.node); }},
@@ -152,7 +157,7 @@ response api::operator()(const request& asked) {
       {"GET", "/api/crashes", false, [](auto& me, const auto&) { return report_crashes(me.node); }},
       {"POST", "/api/quarantine", false, nullptr, change_quarantine, "action report"},
       {"GET", "/api/catalog", false,
-       [](auto& me, const auto& r) { return report_catalog(me.node, r); }},
+       [](auto& me, const auto& r) { return report_catalog(me.node, r); }, nullptr, "store"},
       {"POST", "/api/accept", false, nullptr, accept_unreadable, "node"},
       {"POST", "/api/state/migrate", false, nullptr, migrate_state,
        "group action after drained confirm"},
@@ -181,6 +186,9 @@ response api::operator()(const request& asked) {
         impl_->tell(refused_attempt(asked.path.substr(asked.path.find('/', 1) + 1), asked));
       return not_allowed(asked);
     }
+    if (e.method == "POST" || !e.members.empty())
+      if (auto no = refuse_unknown_parameter(asked, e.method == "POST" ? "" : e.members))
+        return std::move(*no);
     std::unique_lock lock{impl_->guard, std::defer_lock};
     if (!at_once(asked)) lock.lock();
     return e.change ? serve_audited(e.change, e.members, impl_->node, impl_->tell, asked)

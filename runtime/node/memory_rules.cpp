@@ -60,13 +60,13 @@ memory_rules::verdict memory_rules::decide(const memory_reading& reading, time_p
   return next;
 }
 
-/// An allocator cannot return partly used pages, so the usage may stay high although much is free.
-/// Refusals therefore also end when the usage is steady, and begin again when it grows.
 std::optional<std::uint32_t> memory_rules::largest_backlog_kib(const memory_usage& usage) noexcept {
   if (usage.percent() < critical_from) return std::nullopt;
   return usage.percent() < always_critical_from ? backlog_kib_under_pressure : 1;
 }
 
+/// An allocator cannot return partly used pages, so the usage may stay high although much is free.
+/// Refusals therefore also end when the usage is steady, and begin again when it grows.
 bool memory_rules::refuses(double percent, time_point now) {
   constexpr std::chrono::seconds steady_after{2};
   plateau_ = std::min(plateau_, percent);

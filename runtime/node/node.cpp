@@ -194,13 +194,12 @@ result<void> node::implementation::serve_health() {
   return {};
 }
 
-/// Lets others in: over HTTP, and as a peer.
 /// The file is read for each use, so deleting it replaces the token.
 void node::implementation::use_generated_token(http::server_options& of, http::api_options& about) {
   const auto file = detail::token_file_path(store_file(options), about.cluster);
   of.token = "generated";  // `read_token` has its value
   of.allows_reading = true;
-  of.read_token = [file] { return detail::own_token(file); };
+  of.read_token = read_generated_token = [file] { return detail::own_token(file); };
   about.token_file = [file] {
     std::ignore = detail::own_token(file);
     return file.string();
@@ -211,6 +210,7 @@ void node::implementation::use_generated_token(http::server_options& of, http::a
                    to_string(token.error().why()) + "; set `http_token` in the cluster file");
 }
 
+/// Lets others in: over HTTP, and as a peer.
 result<void> node::implementation::serve() {
   if (!options.config) return {};
   // Before there are connections, copies of which it would have for a moment.

@@ -80,6 +80,7 @@ struct node::implementation {
   const std::chrono::steady_clock::time_point since = std::chrono::steady_clock::now();
   /// `true`: to be started again by the supervisor of the process.
   std::function<void(bool)> when_asked_to_stop{};
+  std::function<result<std::string>()> read_generated_token{};  ///< null if it generates none
   std::unique_ptr<http::node_view> view{};
   std::unique_ptr<http::api> api{};
   std::mutex queue_office_mutex{};  ///< so that only one thread spawns `/coppice.queues`

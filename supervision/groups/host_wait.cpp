@@ -19,8 +19,7 @@ host_wait::~host_wait() {
 std::optional<wait_budget::share> host_wait::add(node* event) {
   constexpr std::string_view advice =
       "the messages that wait for a host of the group have reached `mailbox_bytes`, or have used "
-      "up "
-      "the mailbox reserve; see `coppice groups`, and let the senders await replies";
+      "up the mailbox reserve; see `coppice groups`, and let the senders await replies";
   mailbox_reserve& reserve = *group_.home().reserve;
   if (!bytes.fits(weight_of(*event)) || (size_ >= capacity && !reserve_.admits(group_, *event))) {
     reserve.note_loss(group_, advice);

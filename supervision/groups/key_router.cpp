@@ -129,7 +129,8 @@ bool keyed_group::router::send_event(const std::string& key, node* x, std::uint6
 
 void keyed_group::router::forward_event(node* x, std::uint32_t to, bool was_held) {
   mark_forwarded(*x, was_held);
-  placed_.group_on(to)->send(x);
+  if (was_held) placed_.group_on(to)->admit(x);
+  else placed_.group_on(to)->send(x);
 }
 
 void keyed_group::router::take_request(std::string&& key, request* x) {

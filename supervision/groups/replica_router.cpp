@@ -201,13 +201,14 @@ void group::router::route_event(node* event) {
 }
 
 /// For an event with `to_all`. False: it has to wait for the hosts.
-bool group::router::send_to_other_hosts(node* event) {
+bool group::router::send_to_other_hosts(node* event, bool is_moved) {
   if (!placed_.rules().knows_hosts() || (elsewhere_.empty() && copies() == 0)) return false;
   for (const remote_group& r : elsewhere_) {
     const trace_scope as_the_original{span_of(*event)};
     node* const copy = event->type->copy(event);
     mark_forwarded(*copy, false);
-    placed_.group_on(1 + r.at.node)->send(copy);
+    if (is_moved) placed_.group_on(1 + r.at.node)->admit(copy);
+    else placed_.group_on(1 + r.at.node)->send(copy);
   }
   destroy(event);
   return true;
@@ -215,7 +216,7 @@ bool group::router::send_to_other_hosts(node* event) {
 
 /// If no replica is running, the event waits in the mailbox of one that is restarting.
 bool group::router::try_route(node* event, bool is_moved) {
-  if (event->type->copy) return send_to_other_hosts(event);
+  if (event->type->copy) return send_to_other_hosts(event, is_moved);
   refresh_candidates();
   for (candidate& c : all_) c.most = 0;
   std::size_t to = choose_for(event->type->event->wire && copies() == 0);

@@ -32,6 +32,8 @@ class group::router final : placement_shell::owner, transfers::owner {
 
   void route_event(node* event);
   void route_event(request* x);
+  /// Lets a one-way message wait for a host.
+  void hold(node* event);
   /// Requeues a returned request at the front, because it has already waited.
   void came_back(const routed_request& x, std::size_t from_place);
   /// Called when a request was answered at `place` while others are waiting.
@@ -62,9 +64,9 @@ class group::router final : placement_shell::owner, transfers::owner {
   };
 
   void on_placement(const std::vector<listed_key>*) override { serve(); }
-  /// `is_moved`: another mailbox has accepted it, so the limits no longer apply.
+  /// `is_moved`: another mailbox or `held_` has accepted it, so the limits no longer apply.
   bool try_route(node* event, bool is_moved = false);
-  bool send_to_other_hosts(node* event);
+  bool send_to_other_hosts(node* event, bool is_moved);
 
   /// A request is not forwarded if it came from another node, or if its event has no wire name.
   static bool may_leave(const request& x) { return !x.remote && x.type->event->wire; }
@@ -84,7 +86,6 @@ class group::router final : placement_shell::owner, transfers::owner {
 
   // Waiting requests: replica_waiting.cpp.
   void wait_for_replica(request* x);
-  void hold(node* event);
   void serve_held_events();
   /// How long a node gets no requests after it has shed one.
   static constexpr tick shedding_peer_backoff = 250;

@@ -68,7 +68,8 @@ void group::router::hold(node* event) {
 }
 
 void group::router::serve_held_events() {
-  for (; !held_events_.empty() && try_route(held_events_.front().event); held_events_.pop_front())
+  for (; !held_events_.empty() && try_route(held_events_.front().event, true);
+       held_events_.pop_front())
     held_.remove();
 }
 

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/supervision/groups/replica_router_private.hpp>
 
+#include <coppice/actors/detail/leftover_private.hpp>
+
 #include <utility>
 
 namespace coppice::detail {
@@ -39,6 +41,11 @@ void group::child_report(control_node& report) {
     if (x.what) router_->came_back(x, news.from_place);
     else router_->answered(news.from_place);
     return;
+  }
+  if (report.type == &leftover::type_record) {  // from a `cluster::group` ref
+    for (node*& x = static_cast<leftover&>(report).messages; x;)
+      router_->hold(std::exchange(x, x->next));
+    return router_->serve();
   }
   if (report.report == report_kind::started) router_->serve();
   else if (report.report != report_kind::go_on && report.report != report_kind::constructed)

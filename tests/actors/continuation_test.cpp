@@ -28,7 +28,7 @@ struct ask_service {
   std::chrono::milliseconds deadline = 5s;
 };
 struct suspend {
-  bool asks = false;
+  bool asks = false, stops = false;
 };
 struct suspend_interleaved {};
 
@@ -45,6 +45,7 @@ class till : public actor<ask_service, suspend, interleaved<suspend_interleaved>
     auto waiting = pause(300ms);
     co_await waiting;
     steps_ += "resumed ";
+    if (x.stops) stop();
   }
   task<> on(const suspend_interleaved&) { return on(plain_); }
 
@@ -69,6 +70,11 @@ std::string steps_after(const Events&... events) {
 
 TEST_CASE("a continuation waits for another message's handler, and precedes the next message") {
   CHECK(steps_after(ask_service{}, suspend{}, suspend{}) == "resumed reply resumed ");
+}
+
+TEST_CASE("all continuations that have waited for a handler run before a stop") {
+  CHECK(steps_after(ask_service{}, ask_service{}, suspend{.stops = true}) ==
+        "resumed reply reply ");
 }
 
 TEST_CASE("a continuation whose deadline passes while it waits runs once") {

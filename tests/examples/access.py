@@ -148,6 +148,11 @@ def private_by_default() -> None:
         file.unlink()
         shows(cluster.coppice("state", "get", "auctions", "vase"), "vase")
         require(request(cluster.admin, "POST", "/api/state/get", key, first)[0] == 401, "the old token works")
+        second = {"Authorization": "Bearer " + file.read_text().strip()}
+        for method, path, body in (("POST", "/api/drain?node=other", "{}"), ("GET", "/api/tree?pth=/x", None)):
+            require(request(cluster.admin, method, path, body, second)[0] == 400, f"{path} is not refused")
+        file.chmod(0o640)
+        shows(request(cluster.admin, "GET", "/api/members")[1], '"credentials".*test.token is not private')
 
 
 def waiting_messages(cluster: Secured) -> None:

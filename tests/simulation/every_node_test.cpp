@@ -56,6 +56,51 @@ class editor : public actor<changed_headlines> {
   std::vector<std::size_t>& added_;
 };
 
+template <bool ToAll>
+struct parcel {
+  static constexpr std::string_view name = ToAll ? "every_node.leaflet" : "every_node.parcel";
+  static constexpr bool to_all = ToAll;
+  std::string address, contents;
+  static constexpr auto key = &parcel::address;
+};
+template <class Parcel>
+class recipient : public actor<Parcel> {
+ public:
+  explicit recipient(int* handled) : handled_(*handled) {}
+  void on(const Parcel&) { ++handled_; }
+
+ private:
+  int& handled_;
+};
+
+/// The backlog exceeds a mailbox's capacity by more than the whole reserve.
+template <class Parcel, bool IsKeyed>
+void check_backlog_for_late_host(bool is_client) {
+  constexpr int small = 12'000, large = 600;
+  int handled = 0;
+  three_trees<ref<Parcel>> c{{.roles = {{"beta", {"host"}}}},
+                             false,
+                             [&](children& top, ref<Parcel>& to, std::size_t node) {
+                               if (is_client && node == 0) return;
+                               const group_options options{.id = "g", .role = "host"};
+                               if constexpr (IsKeyed)
+                                 to = top.keyed<recipient<Parcel>>(options, &handled);
+                               else to = top.replicas<recipient<Parcel>>(options, &handled);
+                             }};
+  c.start();
+  c.run.end(1, testing::crash::killed);
+  c.run.advance(30s);
+  const ref<Parcel> to =
+      is_client ? ref<Parcel>{c.run[0].cluster().template group<Parcel>("/app/g")} : c.at[0];
+  for (int i = 0; i < small + large; ++i) {
+    c.send(0, to, Parcel{"a", std::string(i < small ? 5'000 : 500'000, 'x')});
+    if (i % 100 == 0) c.run.advance(1ms);
+  }
+  c.run.start(1);
+  c.run.advance(1min);
+  CHECK(handled == small + large);
+}
+
 struct long_poll {
   static constexpr std::string_view name = "every_node.long_poll";
   using reply = done;
@@ -126,6 +171,12 @@ TEST_CASE("a burst to a channel arrives whole at the slow members of all nodes")
   });
   c.run.advance(1min);
   for (const int each : handled) CHECK(each == burst);
+}
+
+TEST_CASE("all messages that have waited for a host reach it") {
+  SUBCASE("keys") { check_backlog_for_late_host<parcel<false>, true>(false); }
+  SUBCASE("one replica") { check_backlog_for_late_host<parcel<false>, false>(false); }
+  SUBCASE("all replicas, from a client") { check_backlog_for_late_host<parcel<true>, false>(true); }
 }
 
 TEST_CASE("the first notice on a starting node has the entries of its peers") {

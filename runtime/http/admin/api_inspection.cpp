@@ -123,8 +123,10 @@ audited_response change_queue(node_view& node, posted_body& body) {
   const auto number = number_in(text);
   const bool is_of_letters = action == "retry" || action == "drop";
   const bool is_known = is_of_letters || action == "pause" || action == "resume";
-  body.require(!queue.empty() && is_known, "the body needs a queue and a known action");
-  body.require(is_of_letters ? number || text == "all" : text.empty(),
+  body.require(!queue.empty() && is_known,
+               "the body needs a queue, and the action `retry`, `drop`, `pause` or `resume`");
+  body.require(is_of_letters || text.empty(), "`pause` and `resume` take no `number`");
+  body.require(!is_of_letters || number || text == "all",
                "`retry` and `drop` need a `number`, which is a dead letter's or `all`");
   if (!body.mistake().empty())
     return audited_response::refused({is_known ? action : "queue", queue}, body,
@@ -139,9 +141,6 @@ audited_response change_queue(node_view& node, posted_body& body) {
 
 response show_waiting(node_view& node, const request& asked) {
   constexpr std::string_view example = "?queue=hooks&key=ann&limit=100";
-  for (const auto& [name, text] : asked.query)
-    if (name != "queue" && name != "key" && name != "after" && name != "limit")
-      return refusal(400, "the parameter '" + name + "' is unknown", example);
   const auto chosen = waiting_selection_in(asked.query);
   if (!chosen) return refusal(400, chosen.error().why()->what, example);
   return json_text_or_refusal(node.waiting_json(*chosen));

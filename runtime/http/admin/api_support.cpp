@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/http/admin/api_support_private.hpp>
 
+#include <coppice/actors/detail/clipped.hpp>
 #include <coppice/actors/detail/lasting_limit_private.hpp>
 #include <coppice/runtime/http/text_private.hpp>
 
+#include <algorithm>
 #include <charconv>
+#include <ranges>
 
 namespace coppice::http {
 
@@ -51,6 +54,15 @@ response refusal_of(const error& e) {
                  e.why() ? to_string(e.why()) : std::string{name(e.code())});
 }
 
+std::optional<response> refuse_unknown_parameter(const request& asked, std::string_view known) {
+  for (const auto& [name, value] : asked.query)
+    if (!std::ranges::contains(known | std::views::split(' '), name,
+                               [](auto word) { return std::string_view{word}; }))
+      return refusal(400, "the parameter '" + detail::clipped(name, 100) + "' is unknown",
+                     known.empty() ? "put it into the body" : "there are: " + std::string{known});
+  return std::nullopt;
+}
+
 std::string value_of(const std::map<std::string, std::string>& query, const std::string& key) {
   const auto found = query.find(key);
   return found == query.end() ? std::string{} : found->second;
@@ -78,7 +90,7 @@ std::optional<std::map<std::string, std::string>> texts_in(const std::string& bo
   }
   for (const auto& [key, value] : parsed.get_object()) {
     if (!value.is_string()) {
-      why = "'" + std::string{key} + "' is not a string";
+      why = "'" + std::string{key} + "' is not a string: put its value in quotes";
       return std::nullopt;
     }
     texts.emplace(std::string{key}, std::string{value.get_string()});

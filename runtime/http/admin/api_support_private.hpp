@@ -8,6 +8,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <boost/json.hpp>
@@ -21,6 +22,8 @@ response refusal_of(const error& e);
 
 /// Empty if the key is absent.
 std::string value_of(const std::map<std::string, std::string>& query, const std::string& key);
+/// A 400 if the query has a parameter that `known` does not list, separated by spaces.
+std::optional<response> refuse_unknown_parameter(const request& asked, std::string_view known);
 /// None unless the text is a positive number.
 std::optional<std::uint64_t> number_in(const std::string& text);
 /// A POST's body as an object of strings. None: it is something else, and `why` has a sentence.

@@ -48,6 +48,13 @@ void api_view::add_problems(http::node_status& to) const {
   add_build(incidents);
   if (std::string why = credentials_problem(*of_.options.config, of_.options.node); !why.empty())
     incidents.push_back({"credentials", {}, std::move(why)});
+  if (of_.read_generated_token)
+    if (const auto token = of_.read_generated_token(); !token)
+      incidents.push_back({"credentials",
+                           {},
+                           "node " + of_.options.node +
+                               " refuses all changes, because it cannot keep its token: " +
+                               to_string(token.error().why())});
   to.problems = outages();
   for (http::problem_row& one : incidents) {
     to.incidents.push_back(one.text);
