@@ -39,6 +39,11 @@ tick deadline_after(tick now, std::uint64_t left_ms) noexcept {
   return now + static_cast<tick>(std::min(left_ms, most)) + 1;
 }
 
+/// Lets a group that has ended count those of its sends that have not reached their host.
+void note_arrival(request& x, bool has_arrived) noexcept {
+  if (x.one_way && !x.remote) static_cast<detail::one_way_request&>(x).is_passed_on = has_arrived;
+}
+
 // See "Failure flags" in docs/internals/wire.md.
 bool has_flags(request_stage stage) noexcept {
   return stage != request_stage::begun && stage != request_stage::lost;
@@ -253,6 +258,7 @@ bool actor_session::await(std::uint32_t correlation, request* x) noexcept {
       x->one_way || !x->type->event || x->type->event->priority == detail::never_shed;
   if (closed() || (is_full && !is_exempt) || !pending_.emplace(correlation, x).second) return false;
   one_way_pending_ += x->one_way ? 1 : 0;
+  note_arrival(*x, true);  // until `unconfirmed` says otherwise
   return true;
 }
 
@@ -546,6 +552,13 @@ void actor_session::unconfirmed(std::span<const std::byte> bytes) {
   if (static_cast<message_kind>(kind) == message_kind::traced &&
       !(from.skip() && get_number(from, kind)))
     return;
+  if (std::uint32_t handle = 0, index = 0, correlation = 0;
+      static_cast<message_kind>(kind) == message_kind::one_way_request &&
+      get_number(from, handle) && get_number(from, index) && get_number(from, correlation)) {
+    const std::lock_guard lock{mutex_};
+    if (const auto found = pending_.find(correlation); found != pending_.end())
+      note_arrival(*found->second, false);
+  }
   // Asks report their own failure; of the other messages, only events are counted.
   if (static_cast<message_kind>(kind) != message_kind::event) return;
   with_.home.dead(dead_letter_reason::unconfirmed, nullptr, nullptr);

@@ -251,7 +251,8 @@ void give_up(routed_request x, errc code, cause_ptr because) noexcept {
 
 group_news::~group_news() {
   // A one-way message that its host has got does not need its sender any more.
-  if (returned.what && returned.what->one_way && returned.call->was_lost()) {
+  if (returned.what && returned.what->one_way && returned.call->was_lost() &&
+      static_cast<one_way_request*>(returned.what)->is_passed_on) {
     returned.call.reset();
     destroy(returned.what);
   } else if (returned.what)

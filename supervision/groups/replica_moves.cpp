@@ -35,8 +35,7 @@ placement_shell::stop_work group::router::prepare_stop() {
   }
   transfers_.advance();
   if (is_any_busy) return actors;
-  const bool is_receiving =
-      copies() > 0 && !elsewhere_.empty() && !placed_.rules().own_keys().is_sealed();
+  const bool is_receiving = copies() > 0 && !placed_.rules().own_keys().is_sealed();
   return group_.cell_->depth() > 0 || is_receiving || collecting_.use_count() > 1 ||
                  !transfers_.empty() || (!held_events_.empty() && !placed_.rules().knows_hosts())
              ? messages

@@ -179,6 +179,30 @@ TEST_CASE("all messages that have waited for a host reach it") {
   SUBCASE("all replicas, from a client") { check_backlog_for_late_host<parcel<true>, false>(true); }
 }
 
+TEST_CASE("the only host of replicas takes the messages that are on their way when it stops") {
+  using note = parcel<false>;
+  for (auto uptime = 40ms; uptime <= 100ms; uptime += 5ms) {
+    CAPTURE(uptime.count());
+    int handled = 0;
+    const auto build = [&handled](children& top, ref<note>& to, std::size_t) {
+      to = top.replicas<recipient<note>>({.id = "g", .role = "host"}, &handled);
+    };
+    three_trees<ref<note>> c{
+        {.network = {.delay = 10ms}, .roles = {{"beta", {"host"}}}}, false, build};
+    c.start();
+    c.run.shut_down(1);
+    c.run.advance(5s);
+    c.send(0, c.at[0], note{});
+    c.run.start(1);
+    c.run.advance(uptime);
+    c.run.shut_down(1);
+    c.run.advance(10s);
+    c.run.start(1);
+    c.run.advance(5s);
+    CHECK(handled == 1);
+  }
+}
+
 TEST_CASE("the first notice on a starting node has the entries of its peers") {
   std::array<std::vector<std::size_t>, 3> added;
   three_trees<int> c{{}, false, [&](children& top, int&, std::size_t node) {

@@ -196,6 +196,19 @@ TEST_CASE("a node that stops first hands over the sends that wait behind its win
   CHECK(s.ask(1, look{"slow"}).value().value == 3'000);
 }
 
+TEST_CASE("sends that a slow network cannot carry before their node's stop deadline are counted") {
+  site s{{.hosts = 1, .bytes_per_ms = 100}};
+  const std::string key(200, 'k');
+  for (int i = 0; i < 10'000; ++i) s.send(0, add{key + std::to_string(i % 10)});
+  s.run.advance(1s);
+  s.stop(0);
+  s.run.advance(1min);
+  std::uint64_t applied = 0;
+  for (int i = 0; i < 10; ++i) applied += s.ask(1, look{key + std::to_string(i)}).value().value;
+  CHECK(applied < 10'000);
+  CHECK(applied + s.dead_letters() >= 10'000);
+}
+
 TEST_CASE("a backlog of sends follows its key after its sender has ended") {
   site s;
   for (int i = 0; i < 600; ++i) s.send(0, add{.id = key_number(i % 6), .takes_ms = 500});
