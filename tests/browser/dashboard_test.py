@@ -413,22 +413,21 @@ def the_page_reconnects_to_its_lost_node(page: Browser, shop: Shop) -> None:
 def a_node_without_the_admin_role_links_to_its_peers(page: Browser, shop: Shop) -> None:
     sign_in(page, shop, 1)
     page.see(f"a[href^='{dashboard_of(shop.nodes[0])}']", "Open on alpha")
-    page.click("[aria-label=Nodes] button", "Drain")
-    confirm(page, "Drain beta?", "beta is draining")
-    page.see("[aria-label=Nodes] tr", "beta", "draining", "Undrain")
 
 
 def the_last_host_is_drained_only_after_a_second_confirmation(page: Browser, shop: Shop) -> None:
-    """Beta is drained already."""
-    page.open(f"{dashboard_of(shop.nodes[2])}#token={shop.token}")
-    page.run("location.reload()")
+    """Gamma is down. The token comes from the link, and survives a reload."""
+    page.open("about:blank")
+    page.open(f"{dashboard_of(shop.nodes[1])}#token={shop.token}")
+    page.see(".title", "live from beta")
+    require(shop.token not in page.run("return location.href"), "the token stays in the address")
+    page.open("about:blank")
+    page.open(dashboard_of(shop.nodes[1]))
     page.click("[aria-label=Nodes] button", "Drain")
     page.click("dialog .primary")
-    page.see("dialog[open]", "gamma is the last node that serves", "Drain anyway")
-    confirm(page, "Drain gamma?", "gamma is draining")
-    require(shop.token not in page.run("return location.href"), "the token stays in the address")
-    page.click("[aria-label=Nodes] button", "Undrain")
-    confirm(page, "Undrain gamma?", "accepts requests again")
+    page.see("dialog[open]", "is the last node that serves", "Drain anyway")
+    confirm(page, "Drain beta?", "beta is draining")
+    page.see("[aria-label=Nodes] tr", "beta", "draining", "Undrain")
 
 
 def a_fatal_signal_appears_with_its_label(page: Browser, shop: Shop) -> None:

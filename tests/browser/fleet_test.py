@@ -52,7 +52,8 @@ def use_fleet() -> None:
 
         for number in range(200):
             request(cluster.door, "POST", "/lockers/7/commands?token=a", f'{{"text":"later {number}"}}')
-        page.open(f"http://127.0.0.1:{cluster.admin}/")
+        token = (cluster.folder / "test.token").read_text().strip()
+        page.open(f"http://127.0.0.1:{cluster.admin}/#token={token}")
         page.click("nav a", "State")
         page.click("option", "twins/commands")
         page.click(".keys button", "a:7")

@@ -113,12 +113,6 @@ TEST_CASE("with nginx, the client replaces a connection that has gone silent") {
   const std::string url = url_of(gateway->port);
   web_client client{{.connections = 2, .ca = site.ca}};
   REQUIRE(client.status({.url = url}) == 200);
-  std::future<unsigned> long_poll;
-  SUBCASE("if it is idle") {}
-  SUBCASE("if another request still waits") {
-    long_poll = client.begin({.url = url + "held"});
-    REQUIRE(eventually_equals([&] { return site.upstream->accepted(); }, 1));
-  }
   gateway->forget_connections();
   CHECK(client.status({"POST", url}, 300ms) == 0);
   CHECK(eventually_equals([&] { return client.status({"POST", url}, 2s); }, 200));

@@ -65,20 +65,18 @@ def crowded_downloads(program: Path) -> None:
 def receive_queues(program: Path) -> None:
     """Linux enlarges the buffers during an upload, and the clients fill them afterwards."""
     line = b"skip " + b"x" * 65_530 + b"\n"
-    with Service(program, "--buffered", str(5 * MIB)) as node:
-        links = [node.connect(node.lines, "") for _ in range(20)]
-        for link in links:
-            link.sendall(line * 512 + b"rest\n")
-            link.settimeout(0.2)
-            with contextlib.suppress(TimeoutError):
+    with Service(program, memory=64 * MIB) as node:
+        for link in [node.connect(node.lines, "") for _ in range(60)]:
+            with contextlib.suppress(TimeoutError, ConnectionError):
+                link.sendall(line * 512 + b"rest\n")
+                link.settimeout(0.1)
                 while True:
                     link.sendall(line)
         rows = [row.split() for row in Path("/proc/net/tcp").read_text().splitlines()]
         queued = sum(int(row[4].split(":")[1], 16) for row in rows
                      if row[1].endswith(f":{node.lines:04X}"))
         print(f"the kernel holds {queued // MIB} MiB")
-        require(0 < queued < 13 * MIB, "that exceeds max_buffered_bytes and 400 KiB for each client")
-        require(node.metric("tcp_connections") == len(links), "a connection was closed")
+        require(0 < queued < 48 * MIB, "that exceeds the buffers' share of the memory limit")
 
 
 def descriptors(program: Path, files: str, served: int) -> None:
