@@ -134,9 +134,12 @@ void socket_core::schedule(tick now) {
     transport_->wait(direction::input, shared_from_this());
   buffering_since_ =
       state_.buffered() > uncounted_bytes ? std::min(buffering_since_, now) : socket_state::never;
+  // No event tells that the peer fills the kernel's buffer, so each tick counts it again.
+  const bool may_fill =
+      transport_ && !state_.wants_input() && transport_->innermost().has_large_receive_buffer();
   // An early tick only schedules the next one, so a deadline that moves back needs no store. That
   // store would contend with the other workers' sockets for its cache line.
-  const tick due = std::min({state_.deadline(), buffering_since_, next_recheck_});
+  const tick due = std::min({may_fill ? 0 : state_.deadline(), buffering_since_, next_recheck_});
   if (due < alarm_at_ || alarm_at_ <= now) next_tick_.set(alarm_at_ = due);
 }
 

@@ -45,7 +45,7 @@ class socket_transport final : public transport {
   std::size_t bulk_input_bytes() const noexcept override {
     return has_large_receive_buffer_ ? unread_bytes() : 0;
   }
-  bool has_large_receive_buffer() const noexcept { return has_large_receive_buffer_; }
+  bool has_large_receive_buffer() const noexcept override { return has_large_receive_buffer_; }
 
   int descriptor() const noexcept { return socket_.get(); }
   /// Has the kernel probe a quiet peer.

@@ -67,6 +67,7 @@ class transport {
   virtual void acknowledge_input() {}
   /// The kernel takes as much output as it can, which it also sends after the process has ended.
   virtual void widen_send_buffer() {}
+  virtual bool has_large_receive_buffer() const noexcept { return false; }
   /// The unread input in the kernel, if that has enlarged the receive buffer. Otherwise 0.
   virtual std::size_t bulk_input_bytes() const noexcept { return 0; }
 };
