@@ -419,7 +419,8 @@ struct request_node : request, pool_allocated {
     value.~E();
     type = &as_reply;
     ::new (&reply) reply_type(std::move(r));
-    if constexpr (can_weigh<reply_type>()) has_large_reply = held_by(reply) >= large_reply_bytes;
+    if constexpr (can_weigh<reply_type>() || owning_container<reply_type>)
+      has_large_reply = held_by(reply) >= large_reply_bytes;
   }
   void fail(const error& e) noexcept {
     note_error(e);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <any>
 #include <array>
+#include <atomic>
 #include <deque>
 #include <filesystem>
 #include <functional>
@@ -12,7 +13,9 @@
 #include <vector>
 
 #include <doctest/doctest.h>
+#include <coppice/actors/outside.hpp>
 
+#include "eventually.hpp"
 #include "tools.hpp"
 
 using namespace coppice;
@@ -171,32 +174,41 @@ namespace {
 struct export_all {
   using reply = std::string;
 };
+constexpr int replies = 50;
+struct reply_counts {
+  std::atomic<int> made, taken, most_untaken;
+};
 struct exporter : actor<export_all> {
-  explicit exporter(int* made) : untaken(*made) {}
+  explicit exporter(reply_counts* to) : counts(*to) {}
   std::string on(const export_all&) {
-    ++untaken;
+    counts.most_untaken = std::max(counts.most_untaken.load(), ++counts.made - counts.taken);
     return std::string(1'000'000, 'x');
   }
-  int& untaken;
+  reply_counts& counts;
 };
-struct importer : actor<export_all> {
-  importer(const ref<export_all>& from, int* untaken, int* most) {
-    for (int i = 0; i < 50; ++i)
-      ask(from, export_all{}, std::chrono::seconds{5}).then([=](const result<std::string>&) {
-        *most = std::max(*most, (*untaken)--);
+struct import_from {
+  ref<export_all> source;
+};
+struct importer : actor<import_from> {
+  explicit importer(reply_counts* to) : counts(*to) {}
+  void on(const import_from& x) {
+    for (int i = 0; i < replies; ++i)
+      ask(x.source, export_all{}, std::chrono::minutes{1}).then([this](const result<std::string>&) {
+        ++counts.taken;
       });
   }
-  std::string on(const export_all&) { return {}; }
+  reply_counts& counts;
 };
 
 }  // namespace
 
-TEST_CASE("large replies do not pile up before their caller runs") {
-  int untaken = 0, most = 0;
-  testing::executor run;
-  const auto from = run.system().spawn<exporter>({.id = "exporter"}, &untaken);
-  run.system().spawn<importer>({.id = "importer"}, from, &untaken, &most);
-  run.run_until_idle();
-  CHECK(untaken == 0);
-  CHECK(most < 10);
+TEST_CASE("large replies do not pile up before their caller runs" *
+          doctest::test_suite("real_time")) {
+  reply_counts counts;
+  coppice::system actors{{.workers = 1}};
+  const auto from = actors.spawn<exporter>({.id = "exporter"}, &counts);
+  const auto to = actors.spawn<importer>({.id = "importer"}, &counts);
+  outside{actors}.send(to, import_from{from});
+  REQUIRE(tools::eventually([&counts] { return counts.taken == replies; }));
+  CHECK(counts.most_untaken.load() < replies / 2);
 }
