@@ -87,9 +87,9 @@ void mailbox_reserve::set_meter(meter of_node) {
 bool mailbox_reserve::lacks_memory(std::uint32_t backlog_kib, std::uint32_t kib) {
   constexpr std::uint32_t kib_per_reading = 1'024;
   if (!has_meter_.load(std::memory_order_relaxed) || backlog_kib == 0) return false;
+  const std::uint32_t unmeasured = unmeasured_kib_ += kib;
   // An old reading never causes a refusal.
-  if ((unmeasured_kib_ += kib) < kib_per_reading && backlog_kib < largest_backlog_kib_)
-    return false;
+  if (unmeasured < kib_per_reading && backlog_kib < largest_backlog_kib_) return false;
   const std::lock_guard lock{meter_mutex_};
   unmeasured_kib_ = 0;
   largest_backlog_kib_ = meter_ ? meter_() : any_backlog;

@@ -22,7 +22,8 @@ std::string groups_served_only_by(node_view& node) {
 
 /// For what is done to the node itself. `state` is the key of the response.
 audited_response steer_node(node_view& node, const posted_body& body, const char* action,
-                            const char* state, result<void> (node_view::*how)()) {
+                            const char* state, result<void> (node_view::*how)(),
+                            bool spares_last_host = false) {
   const std::string me = node.status().name, named = body["node"];
   const std::string example = R"({} or {"node":")" + me + "\"}";
   if (!body.mistake().empty()) return audited_response::refused({action, me}, body, example);
@@ -30,7 +31,7 @@ audited_response steer_node(node_view& node, const posted_body& body, const char
     const std::string why = "this is the node '" + me + "', not '" + named + "'";
     return {{action, named}, why, refusal(409, why, example)};
   }
-  if ((how == &node_view::drain || how == &node_view::restart) && !body.is_confirmed())
+  if (spares_last_host && !body.is_confirmed())
     if (const std::string paths = groups_served_only_by(node); !paths.empty())
       return audited_response::unconfirmed({action, me},
                                            me + " is the last node that serves " + paths);
@@ -170,11 +171,11 @@ audited_response stop_node(node_view& node, posted_body& body) {
 }
 
 audited_response restart_node(node_view& node, posted_body& body) {
-  return steer_node(node, body, "restart", "restarting", &node_view::restart);
+  return steer_node(node, body, "restart", "restarting", &node_view::restart, true);
 }
 
 audited_response drain_node(node_view& node, posted_body& body) {
-  return steer_node(node, body, "drain", "draining", &node_view::drain);
+  return steer_node(node, body, "drain", "draining", &node_view::drain, true);
 }
 
 audited_response undrain_node(node_view& node, posted_body& body) {
