@@ -34,7 +34,10 @@ dedup_table::caller& dedup_table::of(std::string_view node) {
 
 bool dedup_table::is_in_sequence(const call_mark& which) {
   caller& c = of(which.from);
-  if (which.follows_one_way && which.after > c.last) return false;
+  if (which.follows_one_way && which.after > c.last) {
+    c.in_sequence = false;  // its successors may follow no such message, and must not overtake it
+    return false;
+  }
   // Storing a reply also stores those of the reads before it.
   const auto is_predecessor = [&which](const outcome& o) { return o.number == which.after; };
   c.in_sequence = c.in_sequence || which.after == 0 ||

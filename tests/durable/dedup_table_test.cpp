@@ -135,6 +135,16 @@ TEST_CASE("no request overtakes a one-way message that its node may still retry"
       {.from = "beta", .number = 4, .oldest = 1, .after = 3, .follows_one_way = true}));
 }
 
+TEST_CASE("no request overtakes one that was returned behind a one-way message") {
+  dedup_table c;
+  REQUIRE(c.is_in_sequence(mark("beta", 1, 1)));
+  c.executed(mark("beta", 1, 1), outcome(1), true);
+  REQUIRE_FALSE(c.is_in_sequence(
+      {.from = "beta", .number = 3, .oldest = 1, .after = 2, .follows_one_way = true}));
+  CHECK_FALSE(c.is_in_sequence({.from = "beta", .number = 4, .oldest = 3, .after = 3}));
+  CHECK(c.is_in_sequence({.from = "beta", .number = 3, .oldest = 3}));
+}
+
 TEST_CASE("a change whose reply was too long to keep is reported as executed") {
   dedup_table c;
   c.executed(mark("beta", 1, 1), std::vector<std::byte>(140'000), true);
