@@ -83,7 +83,7 @@ const schema* new_schema(const schema_source& from) {
   return made.release();
 }
 
-std::string moved_field(stored_schema theirs, const schema& own) {
+std::string explain_moved_field(stored_schema theirs, const schema& own) {
   if (theirs.names == own.names || !is_well_formed(theirs.shape) ||
       theirs.names.size() != parse_shape(theirs.shape).end_name * name_bytes)
     return {};
@@ -107,7 +107,7 @@ std::string schema_conflict(stored_schema stored, const schema& own) {
   if (!match.missing_version.empty()) return match.missing_version;
   if (auto why = shapes_differ(shape_text(match.reading), shape_text(match.written)))
     return "a type has changed: " + *why;
-  return moved_field(stored, own);
+  return explain_moved_field(stored, own);
 }
 
 }  // namespace coppice::detail

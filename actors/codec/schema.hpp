@@ -65,7 +65,7 @@ struct schema {
 std::string schema_conflict(stored_schema stored, const schema& own);
 /// Names a field that the other build has in another position. Empty if there is none, or if the
 /// two shapes do not match.
-std::string moved_field(stored_schema theirs, const schema& own);
+std::string explain_moved_field(stored_schema theirs, const schema& own);
 
 /// See `schema`.
 struct collected_names {

@@ -211,7 +211,8 @@ proxy::way_for& proxy::way(const event_type& event) {
                                    found->reply_shape, true));
       const auto compare_names = [&](std::string_view part, detail::stored_schema theirs,
                                      const detail::schema& own) {
-        if (std::string moved = detail::moved_field(theirs, own); w.why.empty() && !moved.empty())
+        if (std::string moved = detail::explain_moved_field(theirs, own);
+            w.why.empty() && !moved.empty())
           differ(part, std::move(moved));
       };
       compare_names("the event", {found->shape, found->names}, event.wire->fields());

@@ -92,7 +92,7 @@ std::optional<moving_item> unpack(const transfer_item& x, const transfer_page& p
   moving_item made{x.kind, nullptr, x.name, group.now() + ms, x.number};
   if (x.kind != moved_kind::message && x.kind != moved_kind::timer) return made;
   if (codec.event && !cannot_read(codec.fields().shape, x.shape, true) &&
-      moved_field({x.shape, x.names}, codec.fields()).empty()) {
+      explain_moved_field({x.shape, x.names}, codec.fields()).empty()) {
     const trace_scope scope{
         group.home().traces->resume(unpack_context(x.trace), span_kind::server)};
     ref_table table{x.shape.contains('r') ? page.refs : std::vector<ref<>>{}};
