@@ -28,7 +28,7 @@ class one_way_request final : public request, public pool_allocated {
   /// Whether an answer means that the message is lost, unless its sender sends it again.
   bool needs_sender() const noexcept { return failed() && !is_passed_on; }
 
-  bool is_passed_on = false;  ///< another node has confirmed its transfer
+  bool is_passed_on = false;  ///< another node has it, by a transfer or from its sender
 
  private:
   static const one_way_request& of(const node* x) noexcept {

@@ -228,8 +228,7 @@ class group_client final : public supervisor {
     return "this node is still waiting to hear from its peers";
   }
 
-  /// A router of replicas takes over the waiting one-way messages, and a keyed one holds them
-/// again.
+  /// A router of replicas takes over the one-way messages. A keyed one holds them again.
   void serve() {
     auto backlog = std::make_unique<leftover>();
     backlog->from = cell_ptr{cell_};
