@@ -39,11 +39,6 @@ tick deadline_after(tick now, std::uint64_t left_ms) noexcept {
   return now + static_cast<tick>(std::min(left_ms, most)) + 1;
 }
 
-/// Lets a group that has ended count those of its sends that have not reached their host.
-void note_arrival(request& x, bool has_arrived) noexcept {
-  if (x.one_way && !x.remote) static_cast<detail::one_way_request&>(x).is_passed_on = has_arrived;
-}
-
 // See "Failure flags" in docs/internals/wire.md.
 bool has_flags(request_stage stage) noexcept {
   return stage != request_stage::begun && stage != request_stage::lost;
@@ -178,18 +173,19 @@ void actor_session::await_answer(lane on, request& x) noexcept {
 void actor_session::answer(lane on, request* x) noexcept {
   const event_type* const event = x->type->event;
   if (!event) credits_.fetch_sub(1, std::memory_order_relaxed);
+  const auto* const one_way = x->one_way ? static_cast<const detail::one_way_request*>(x) : nullptr;
   if (!closed()) {
     if (x->failed())
       refuse(on, x->seq, x->status,
-             x->one_way ? static_cast<const detail::one_way_request*>(x)->why()
-             : event    ? event->wire->failure(x)
-                        : static_cast<const detail::credit_node*>(x)->why,
-             x->stage, x->delegated_stage);
+             one_way ? one_way->why()
+             : event ? event->wire->failure(x)
+                     : static_cast<const detail::credit_node*>(x)->why,
+             x->stage, x->delegated_stage, one_way && one_way->is_passed_on);
     // This ends the session, and the caller gets `disconnected`.
     else if (reply(on, *x) == outlet::outcome::full && event)
       with_.home.dead(dead_letter_reason::overflow, event, nullptr);
     flush_soon();
-  } else if (x->one_way && static_cast<const detail::one_way_request*>(x)->needs_sender()) {
+  } else if (one_way && one_way->needs_sender()) {
     with_.home.dead(dead_letter_reason::unconfirmed, event, nullptr);
   }
   detail::destroy(x);
@@ -209,12 +205,15 @@ outlet::outcome actor_session::reply(lane on, request& x) {
 }
 
 void actor_session::refuse(lane on, std::uint32_t correlation, errc code, const cause_ptr& why,
-                           request_stage stage, request_stage delegated_stage) {
+                           request_stage stage, request_stage delegated_stage,
+                           bool is_transferred) {
   draft to{message_kind::failure, this};
   to.unsigned_integer(correlation);
   to.unsigned_integer(static_cast<std::uint64_t>(code));
   put_causes(to, why, with_.options.node);
-  if (stage == request_stage::begun && has_flags(delegated_stage)) {
+  if (is_transferred) {
+    for (const bool flag : {true, stage == request_stage::replayed, true}) to.boolean(flag);
+  } else if (stage == request_stage::begun && has_flags(delegated_stage)) {
     to.boolean(false);
     to.boolean(false);
     put_stage(to, delegated_stage);
@@ -250,6 +249,11 @@ std::uint32_t actor_session::next_correlation() noexcept {
   return last_correlation_;
 }
 
+/// Lets a group that ends count those of its sends that no host has.
+void actor_session::note_arrival(request& x, bool has_arrived) noexcept {
+  if (x.one_way && !x.remote) static_cast<detail::one_way_request&>(x).is_passed_on = has_arrived;
+}
+
 bool actor_session::await(std::uint32_t correlation, request* x) noexcept {
   std::lock_guard lock{mutex_};
   const bool is_full = pending_.size() - one_way_pending_ >= with_.options.limits.pending_asks;
@@ -267,6 +271,7 @@ request* actor_session::withdraw(std::uint32_t correlation) noexcept {
   const auto found = pending_.extract(correlation);
   if (found.empty()) return nullptr;
   one_way_pending_ -= found.mapped()->one_way ? 1 : 0;
+  note_arrival(*found.mapped(), false);
   return found.mapped();
 }
 
@@ -507,6 +512,7 @@ bool actor_session::on_failure(reader& from) {
   request* x = withdraw_for_failure(correlation);
   if (!x) return true;
   x->stage = stage;
+  note_arrival(*x, stage != request_stage::begun && take_flag(from));
   x->delegated_stage = take_stage(from);
   detail::answer_failed(x, known_code(code), std::move(why));
   return true;

@@ -191,7 +191,9 @@ class actor_session final : public detail::ref_port {
   void say_unresolved(lane on, std::uint32_t correlation, errc code, std::string_view why);
   void refuse(lane on, std::uint32_t correlation, errc code, const cause_ptr& why,
               detail::request_stage stage = detail::request_stage::waiting,
-              detail::request_stage delegated_stage = detail::request_stage::begun);
+              detail::request_stage delegated_stage = detail::request_stage::begun,
+              bool is_transferred = false);
+  static void note_arrival(detail::request& x, bool has_arrived) noexcept;
   const char* obstacle(const cell& whom, std::string_view permission);
   void begin_watch(const cell_ptr& watcher, const cell_ptr& watched, std::uint32_t incarnation,
                    bool pinned);

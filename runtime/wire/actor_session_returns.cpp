@@ -51,6 +51,7 @@ void actor_session::give_back_if(F is_returned, std::string_view why) {
       detail::answer_sink* const sink = p.second->sink();
       if (!sink || !is_returned(*sink, p.first, *p.second)) return false;
       lost.push_back(p);
+      note_arrival(*p.second, false);
       one_way_pending_ -= p.second->one_way ? 1 : 0;
       return true;
     });

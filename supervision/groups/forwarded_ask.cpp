@@ -241,21 +241,23 @@ bool routed_request::is_retry() const noexcept {
   return losses > 0 || (recalls > 0 && (call || !attempt_of(*what)));
 }
 
+void routed_request::forget_arrival() const noexcept {
+  if (what->one_way) static_cast<one_way_request*>(what)->is_passed_on = false;
+}
+
 void give_up(routed_request x, errc code, cause_ptr because) noexcept {
   const bool uncertain = x.is_retry() || (x.call && x.call->is_uncertain());
   x.what->stage = uncertain ? request_stage::begun : request_stage::waiting;
   x.call.reset();
+  // A one-way message that a host has got does not need its sender any more.
+  if (x.what->one_way && static_cast<one_way_request*>(x.what)->is_passed_on)
+    return destroy(x.what);
   answer_failed(x.what, uncertain && code != errc::timeout ? errc::disconnected : code,
                 std::move(because));
 }
 
 group_news::~group_news() {
-  // A one-way message that its host has got does not need its sender any more.
-  if (returned.what && returned.what->one_way && returned.call->was_lost() &&
-      static_cast<one_way_request*>(returned.what)->is_passed_on) {
-    returned.call.reset();
-    destroy(returned.what);
-  } else if (returned.what)
+  if (returned.what)
     give_up(std::move(returned), errc::stopped,
             make_cause("the target group has ended or is being restarted"));
 }
@@ -290,6 +292,7 @@ void group_ledger::describe(group_state& to) {
 void begin_forwarding(const routed_request& x, std::shared_ptr<group_ledger> with,
                       std::size_t place, bool twice) {
   x.what->stage = request_stage::waiting;
+  x.forget_arrival();
   new forwarded_request{x, std::move(with), place, twice};  // deletes itself when done
 }
 

@@ -63,6 +63,8 @@ struct routed_request {
   /// It has left a node that may have executed it. The recall of a delivery from a replica does not
   /// count, because a refusal would then use an attempt.
   bool is_retry() const noexcept;
+  /// A one-way message no longer counts as passed on, so giving it up makes it a dead letter.
+  void forget_arrival() const noexcept;
 };
 
 /// Wraps a one-way message. If the request fails for good, the message becomes a dead letter.

@@ -211,6 +211,7 @@ void keyed_group::router::send_to(routed_request& x, std::uint32_t to) {
 
 void keyed_group::router::came_back(routed_request&& x, std::size_t from_place) {
   x.call->is_with_group();
+  if (x.call->was_lost()) x.forget_arrival();
   const bool is_unreachable = from_place != placement::here && x.call->found_unreachable();
   if (is_unreachable)
     rules().avoid(static_cast<std::uint32_t>(from_place),

@@ -221,6 +221,21 @@ TEST_CASE("a backlog of sends follows its key after its sender has ended") {
   CHECK(s.count_with(100, 6) == 6);
 }
 
+TEST_CASE("a sender that ends during a hand-over counts none of the sends that were handed over") {
+  for (millis delay = 400ms; delay <= 600ms; delay += 20ms) {
+    site s{{.hosts = 2}};
+    for (int i = 0; i < 600; ++i) s.send(0, add{.id = key_number(i % 6), .takes_ms = 100});
+    s.run.advance(100ms);
+    s.run.shut_down(1, 5s);
+    s.run.advance(delay);
+    s.run.shut_down(0, 5s);
+    s.run.advance(30s);
+    for (int i = 0; i < 6; ++i) CHECK(s.ask(2, look{key_number(i)}).value().value == 100);
+    CAPTURE(delay.count());
+    CHECK(s.dead_letters() == 0);
+  }
+}
+
 TEST_CASE("a backlog whose sender has ended is counted if its next hand-over fails") {
   site s;
   for (int i = 0; i < 600; ++i) s.send(0, add{.id = key_number(i % 6), .takes_ms = 5'000});
