@@ -76,6 +76,7 @@ class ledger {
     std::uint32_t incarnation;
     bool ended = false;
     span ended_at{0};
+    span suspension{0}, resumed_at{0};  ///< of its latest handler that has been suspended
   };
   struct totals {
     std::uint64_t notes = 0, received = 0, gaps = 0, asks = 0, answers = 0, notices = 0, refs = 0;
@@ -214,6 +215,11 @@ class ledger {
     if (a.never)
       fail("ask " + std::to_string(number) + " is handled, and its asker was told that it is not");
   }
+  void suspends(std::uint64_t uid, span length) {
+    of(uid).suspension = length;
+    of(uid).resumed_at = span::max();
+  }
+  void resumes(std::uint64_t uid) { of(uid).resumed_at = run_.now(); }
   void answered(std::uint64_t number, const result<answer>& outcome) {
     ask& a = asks_.at(number - 1);
     if (of(a.by).ended) return;
@@ -331,7 +337,9 @@ class ledger {
     const ask& a = asks_.at(number - 1);
     const simulated_node& n = run_[of(a.by).node];
     if (n.stalled()) return;
-    constexpr span bound = 50ms;
+    // A continuation waits for a handler that is suspended.
+    const bool has_waited = of(a.by).resumed_at >= a.at + a.deadline;
+    const span bound = 50ms + (has_waited ? of(a.by).suspension : span{0});
     const span took = run_.now() - a.at - (n.stalled_for() - a.stalled);
     if (took > a.deadline + bound)
       fail("ask " + std::to_string(number) + " has not ended within its deadline of " +
@@ -390,7 +398,9 @@ class walker : public actor<note, question, fall, turn, rest, ended> {
     book_.handled(q.number, uid_);
     if (q.think_ms) {
       auto thinking = pause(std::chrono::milliseconds{q.think_ms});
+      book_.suspends(uid_, std::chrono::milliseconds{q.think_ms});
       co_await thinking;
+      book_.resumes(uid_);
     }
     co_return answer{q.number};
   }
