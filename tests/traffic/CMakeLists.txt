@@ -12,7 +12,7 @@ set_tests_properties(build_traffic_service PROPERTIES
 
 set(scripts delivery restarts)
 if(NOT COPPICE_SANITIZE)  # a sanitizer's own memory would fill the node
-  list(APPEND scripts limits)
+  list(APPEND scripts limits memory_cap)
 endif()
 foreach(script IN LISTS scripts)
   add_test(NAME traffic.${script}

@@ -25,13 +25,14 @@ class Service(Fixture):
     """Its `with` block begins when the node is ready."""
 
     def __init__(self, program: Path, *arguments: str, memory: int = 0, files: str = "") -> None:
-        """`files` is the limit on descriptors, as SOFT:HARD."""
+        """`memory` is the configured limit, if any. `files` is the limit on descriptors, as SOFT:HARD."""
         super().__init__()
         peers, self.admin, self.web, self.lines = free_ports(4)
         self.memory = memory
         self.sockets: list[socket.socket] = []
+        limits = f"[limits]\nmemory_bytes = {memory}\n" if memory else ""
         (self.folder / "cluster.toml").write_text(
-            f'[cluster]\nname = "test"\n[tls]\ninsecure = true\n[limits]\nmemory_bytes = {memory}\n'
+            f'[cluster]\nname = "test"\n[tls]\ninsecure = true\n{limits}'
             f'[[node]]\nname = "only"\naddress = "127.0.0.1:{peers}"\n'
             f'http = "127.0.0.1:{self.admin}"\n')
         self.node = self.add_process("node")
