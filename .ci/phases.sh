@@ -26,7 +26,7 @@ new_code_tidy() { configure lint && cmake/fast_allocator.sh tests/layout/new_cod
 new_code_alone() {
   local files
   configure gcc-asan && files=$(tests/layout/new_code.sh --list) &&
-    cmake/fast_allocator.sh tests/layout/compile_alone.py build/gcc-asan <<<"$files"
+    tests/layout/compile_alone.py build/gcc-asan <<<"$files"
 }
 new_code_linted() {
   step new_code_tidy

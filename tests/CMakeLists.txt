@@ -220,7 +220,7 @@ if(COPPICE_EXAMPLES)
     example_test(${name} ${script})
   endforeach()
   foreach(name access bad_requests bank booking chaos deployments devices fleet https pods scaling
-               settings stock stores streams wrappers)
+               settings stock stores streams unit_user wrappers)
     example_test(${name}_test ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/examples/${name}.py)
   endforeach()
   foreach(scenario leak backlog)  # each waits for five minutes
@@ -319,7 +319,7 @@ if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/run.sh)
            COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/compile_fail/run.sh ${CMAKE_CXX_COMPILER}
                    "$<TARGET_PROPERTY:coppice_runtime,INCLUDE_DIRECTORIES>"
            COMMAND_EXPAND_LISTS)
-  set_tests_properties(compile_fail PROPERTIES TIMEOUT 600 LABELS compile_fail)
+  set_tests_properties(compile_fail PROPERTIES TIMEOUT 1800 COST 200 LABELS compile_fail)
 endif()
 
 include(kafka/tests.cmake)

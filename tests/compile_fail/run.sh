@@ -22,12 +22,12 @@ complain() {
   failed=1
 }
 
-# compile COMPILER CASE: what it says, in English
+# compile COMPILER CASE [OPTION...]: what it says, in English
 compile() {
-  LC_ALL=C "$1" -std=c++23 -fsyntax-only -Wall -Wextra "-DCASE=$2" "${headers[@]}" "$cases" 2>&1
+  LC_ALL=C "$1" -std=c++23 -fsyntax-only -Wall -Wextra "-DCASE=$2" "${@:3}" "${headers[@]}" "$cases" 2>&1
 }
 
-# To read the headers takes ten times as long as a case.
+# Reading the headers takes several times as long as a case.
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 precompile() {
@@ -51,6 +51,9 @@ fi
 for ((i = 1; i <= last; ++i)); do
   heading=$(grep -A1 -E "^#(if|elif) CASE == $i\$" "$cases")
   expected=$(sed -nE 's,^// expect( only| warning)?: ,,p' <<<"$heading")
+  # After an error, g++ spends most of its time on the templates that the headers use.
+  options=(-Wfatal-errors)
+  [[ $(case_text "$i") != *'// expect '@(also|only):* ]] || options=()
   if [ -z "$expected" ]; then
     complain "case $i expects no sentence" ""
   elif [[ $heading == *"// expect warning: "* ]]; then
@@ -58,7 +61,7 @@ for ((i = 1; i <= last; ++i)); do
       [[ $(grep -m1 'warning: ' <<<"$said") != "$cases:"*"coppice: $expected"* ]]; then
       complain "$compiler: case $i must compile with the warning: $expected" "$said"
     fi
-  elif said=$(compile "$compiler" "$i"); then
+  elif said=$(compile "$compiler" "$i" "${options[@]}"); then
     complain "$compiler: case $i compiles; expected: $expected" "$said"
   elif first=$(grep -m1 'error: ' <<<"$said") && [[ $first != *"coppice: "*"$expected"* ]]; then
     complain "$compiler: case $i: the first error is not ours; expected: $expected" \

@@ -3,19 +3,23 @@
 """compile_alone.py BUILD: checks the syntax of each source named on standard input, by itself.
 
 BUILD is a directory configured without unity builds and precompiled headers, such as that of the
-preset `gcc-asan`. Headers are checked through the sources that include them.
+preset `gcc-asan`. Headers are checked through the sources that include them. The compiler cache
+answers for a source that has passed before.
 """
 import json
 import os
 import re
+import shlex
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+LAUNCHER = Path(__file__).resolve().parents[2] / "cmake/cached_compiler.sh"
+
 
 def errors_of(entry: dict[str, str]) -> str:
-    command = re.sub(r" -o \S+", " -fsyntax-only", entry["command"])
+    command = f"{shlex.quote(str(LAUNCHER))} " + re.sub(r" -o \S+", " -fsyntax-only", entry["command"])
     run = subprocess.run(command, shell=True, cwd=entry["directory"], capture_output=True,
                          text=True, errors="replace")
     return f"{entry['file']} does not compile by itself:\n{run.stderr}" if run.returncode else ""

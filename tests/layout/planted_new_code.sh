@@ -7,7 +7,8 @@ here=$(cd "$(dirname "$0")" && pwd)
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 mkdir -p "$root/tests/layout" "$root/build" && cd "$root" || exit 1
-cp "$here"/{new_code.sh,tidy_lines.py,compile_alone.py} tests/layout/ &&
+mkdir cmake && cp "$here"/../../cmake/{cached_compiler,fast_allocator}.sh cmake/ &&
+  cp "$here"/{new_code.sh,tidy_lines.py,compile_alone.py} tests/layout/ &&
   cp "$here/../../.clang-tidy" . || exit 1
 echo build >.gitignore
 failed=0
