@@ -35,8 +35,7 @@ constexpr key log_keys[] = {
     {.name = "records_per_second",
      .field = bind<&cluster_config::log, &log_config::records_per_second>(),
      .what = "The rate limit for each kind of the runtime's own records. The next record written "
-             "reports how many "
-             "were suppressed.",
+             "reports how many were suppressed.",
      .why = "The limit keeps a burst of crashes from flooding the log.",
      .unit = "records",
      .range = {1, 1'000'000}},
