@@ -136,10 +136,12 @@ bool connection::wants_input() const {
 }
 
 /// Leaves out the part of a request's body that is only reserved.
-void connection::count_buffers() {
-  buffers_->set(
-      connection_buffers::part::messages,
-      socket_->buffered_bytes() + reader_.body_size() + socket_->plain().bulk_input_bytes());
+void connection::count_buffers(bool is_tick) {
+  std::size_t bytes = socket_->buffered_bytes() + reader_.body_size();
+  // Asking the kernel for each small request would cost a tenth of their rate.
+  const bool is_small = bytes < detail::buffer_budget::unit_bytes && socket_->input().empty();
+  if (is_tick || !is_small || buffers_->is_counted()) bytes += socket_->plain().bulk_input_bytes();
+  buffers_->set(connection_buffers::part::messages, bytes);
   buffers_->set_pace(buffers_->is_counted() ? pace() : detail::pace::unknown);
   buffers_->enforce();
 }
@@ -182,6 +184,7 @@ connection::clock::time_point connection::next_deadline() const {
 
 void connection::on_tick(clock::time_point now) {
   turn([&] {
+    count_buffers(true);
     if (phase_ == phase::upgraded) return session_->on_tick(now);
     if (writing_) return check_progress(now);
     if (phase_ == phase::streaming) {

@@ -93,7 +93,7 @@ class connection final : public detail::io_waiter, public std::enable_shared_fro
   bool wants_input() const;
   clock::time_point next_tick() const;
   clock::time_point next_deadline() const;
-  void count_buffers();
+  void count_buffers(bool is_tick = false);
   detail::pace pace() const;
   void check_progress(clock::time_point now);
   void check_departure();
