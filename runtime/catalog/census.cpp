@@ -6,6 +6,7 @@
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
 #include <coppice/runtime/durable/reminder_cancellation_private.hpp>
+#include <coppice/runtime/durable/reply_rows_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
 #include <coppice/runtime/queue/detail/partition_actor.hpp>
 
@@ -67,7 +68,11 @@ void schema_census::add(const store::piece& row) {
     case 'o':
     case 'w': return add_outbox_row(id, row.value);
     case 'q': return add_queue_row(id, rest, row.value);
-    case 'i': return add_idempotency_row(id, row.value);
+    case 'i':
+      if (!is_block_of_replies(row.key)) add_idempotency_row(id, row.value);
+      else if (std::vector<reply_entry> block; read_value(row.value, block))
+        for (const reply_entry& each : block) add_idempotency_row(id, each.value);
+      return;
     case 'u': return note({from_key_segment(rest), data_role::subscription, id});
     case 'k':
       if (row.key == removed_fields_key(id)) add_removed_fields(id, row.value);
@@ -85,7 +90,8 @@ void schema_census::skip_range_of(std::string_view key) {
   const std::string id = split_row_key(key).first;
   const char root = key.front();
   if (root == 's' || root == 'm') skipped_.emplace(id, data_role::state);
-  if (root == 'i') skipped_.insert({{id, data_role::request}, {id, data_role::reply}});
+  if (root == 'i' || root == 's')
+    skipped_.insert({{id, data_role::request}, {id, data_role::reply}});
   if (root == 'o' || root == 'q') skipped_.emplace(receiver_of_queue(id), data_role::message);
   if (root == 'w' || root == 'q') skipped_.emplace(receiver_of_queue(id), data_role::reminder);
   if (root == 'q') skipped_.emplace(receiver_of_queue(id), data_role::dead_letter);
@@ -111,9 +117,10 @@ void schema_census::add_removed_fields(const std::string& id, const std::string&
 
 void schema_census::add_record(const std::string& id, std::string_view key,
                                const std::string& value) {
-  dedup_table unused;
-  const auto record = parse_record(value, unused);
+  dedup_table table;
+  const auto record = parse_record(value, table);
   if (!record || record->erased) return;
+  for (const reply_entry& each : table.replies.all) add_idempotency_row(id, each.value);
   if (is_partition_record(*record)) {
     reader from = bounded_reader(record->state);
     if (partition_state state; key.size() <= 2 && decode(from, state))

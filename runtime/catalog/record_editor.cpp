@@ -6,6 +6,7 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/index.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/durable/reply_table_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/rows/index_rules_private.hpp>
 #include <coppice/runtime/durable/rows/row_format_private.hpp>
@@ -39,6 +40,8 @@ std::optional<store::change> erasure_of(const erase_record& which, const store::
     erasure.pieces.push_back(
         {reminder_key(which.group, x.due, x.nonce, erasure.key.substr(2)), {}});
   erased = std::exchange(table.collections, {});
+  for (store::piece& row : reply_table{erasure.key, table.replies}.before_commit({}, false))
+    erasure.pieces.push_back(std::move(row));
   // An index whose row cannot be found is left out of the mark, and so is filled again.
   write_mark mark{stamp};
   for (const declared_index& each : rows.indexes) {

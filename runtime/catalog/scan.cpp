@@ -17,7 +17,8 @@ constexpr std::uint32_t rows_per_page = 256;
 constexpr std::size_t sampled_rows = 512, sampled_bytes = std::size_t{4} << 20;
 
 /// Messages move from `o/` and `w/` to `q/`, and the records of partitions list their schemas.
-std::vector<std::string> all_roots() { return {"i/", "m/", "o/", "w/", "q/", "s/", "u/", "k/"}; }
+/// Replies move from `s/` to `i/`.
+std::vector<std::string> all_roots() { return {"m/", "o/", "w/", "q/", "s/", "i/", "u/", "k/"}; }
 
 std::string inbox_segment(const std::string& id) {
   return key_segment(derived_id(id, ".inbox")) + '/';
@@ -44,9 +45,9 @@ catalog_scan catalog_scan::everything(std::size_t shards) { return {all_roots(),
 /// The catalog comes first, so that what is registered meanwhile does not count as unused.
 catalog_scan catalog_scan::of(const std::string& id, std::size_t shards) {
   const std::string own = key_segment(id) + '/';
-  std::vector<std::string> prefixes{"k/" + own, "i/" + own, "m/" + own};
+  std::vector<std::string> prefixes{"k/" + own, "m/" + own};
   add_event_prefixes(id, prefixes);
-  prefixes.insert(prefixes.end(), {"s/" + inbox_segment(id), "s/" + own});
+  prefixes.insert(prefixes.end(), {"s/" + inbox_segment(id), "s/" + own, "i/" + own});
   return {std::move(prefixes), false, shards};
 }
 

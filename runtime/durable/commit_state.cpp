@@ -30,6 +30,12 @@ commit_state::outcome commit_state::on_reply(std::uint64_t version) noexcept {
   return result;
 }
 
+void commit_state::on_equal_record(std::uint64_t version) noexcept {
+  dirty_ = dirty_ || is_writing();
+  phase_ = phase::idle;
+  version_ = version;
+}
+
 void commit_state::on_disk_full() noexcept {
   dirty_ = dirty_ || is_writing();
   phase_ = phase::backing_off;

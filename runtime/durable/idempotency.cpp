@@ -12,9 +12,9 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/fingerprint_private.hpp>
 #include <coppice/runtime/durable/key_lookahead_private.hpp>
-#include <coppice/runtime/durable/key_sweep_private.hpp>
 #include <coppice/runtime/durable/key_sweeper_private.hpp>
 #include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/durable/reply_table_private.hpp>
 #include <coppice/runtime/durable/stored_cause_private.hpp>
 #include <coppice/runtime/durable/type_spelling_private.hpp>
 #include <coppice/runtime/durable/value_json_private.hpp>
@@ -32,8 +32,6 @@ constexpr std::size_t max_idempotency_key_bytes = 256,
                       max_kept_reply_bytes = std::size_t{512} << 10;
 /// Of a request or a reply in an error.
 constexpr std::size_t max_shown_bytes = 512;
-/// A key gets a further row when it is used again after its expiry, until the next sweep.
-constexpr std::uint32_t max_rows_of_key = 1'000;
 
 std::string_view as_text(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
@@ -53,6 +51,11 @@ std::uint64_t content_hash(std::span<const std::uint64_t> canonical) {
 
 const std::vector<std::uint64_t>& canonical_of(const idempotency_record& row) {
   return row.canonical.empty() ? row.fingerprint : row.canonical;
+}
+
+/// No escaped key contains "%-", so a client cannot choose a derived key.
+std::string name_of_key(const std::string& key, bool is_derived) {
+  return key_segment(key) += is_derived ? "%-d/" : "/";
 }
 
 std::uint64_t nonzero_hash(std::string_view text) { return route_hash(text) | 1; }
@@ -100,6 +103,7 @@ idempotent_event::~idempotent_event() = default;
 idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, const schema& reply,
                                  key_reader key_of)
     : persister_(of),
+      key_of_(key_of),
       event_schema_(event.own),
       reply_schema_(reply),
       request_(name_of_event(event.type)),
@@ -137,89 +141,117 @@ idempotent_turn::idempotent_turn(persister& of, const idempotent_event& event, c
     tag_ = tag;
   if (!tag_ || tag_.equals_request) handled.content = content_hash(canonical_);
   handled.is_own_request = is_own_request();
-  request_prefix_ = prefix_of(key_, is_derived_);
-  key_lookahead* const ahead = persister_.lookahead();
-  const auto known = ahead ? ahead->take(request_prefix_) : key_lookahead::verdict::unknown;
-  if (known == key_lookahead::verdict::not_requested) look_ahead(*ahead, key_of);
-  if (known == key_lookahead::verdict::absent) take_request_row(0);
-  else look_up(request_prefix_);
+  request_name_ = name_of_key(key_, is_derived_);
+  look_up(request_name_);
 }
 
 idempotent_turn::~idempotent_turn() { persister_.keyed() = {}; }
 
-/// No escaped key contains "%-", so a client cannot choose a derived key.
-std::string idempotent_turn::prefix_of(const std::string& key, bool is_derived) const {
-  return std::string{key_root} + persister_.record().substr(2) + '/' + key_segment(key) +
-         (is_derived ? "%-d/" : "/");
-}
-
-void idempotent_turn::look_ahead(key_lookahead& ahead, key_reader key_of) {
+void idempotent_turn::look_ahead(key_lookahead& ahead) {
   cell& here = persister_.here();
   if (!ahead.has_room(here)) return;
-  std::vector<std::string> prefixes;
+  std::vector<std::string> names;
   std::uint32_t messages = 0;
   for (const node* x = here.peek_mailbox(); x && messages < key_lookahead::max_lookups;
        x = x->next) {
     if (x->type->kind != node_kind::arrival) ++messages;
-    std::string key = key_of(*x);
+    std::string key = key_of_(*x);
     const request_key* const beside =
         key.empty() && has_caller(*x) ? static_cast<const request*>(x)->key.get() : nullptr;
     if (beside) key = beside->text;
     if (!key.empty() && key != key_ && key.size() <= max_idempotency_key_bytes)
-      prefixes.push_back(prefix_of(key, beside && beside->is_derived));
+      names.push_back(name_of_key(key, beside && beside->is_derived));
   }
-  ahead.retain([&](const std::string& prefix) { return std::ranges::count(prefixes, prefix) > 0; });
-  for (const std::string& prefix : prefixes)
-    if (store::look rows = rows_with(prefix);
-        ahead.has_room(here) && persister_.uncommitted_rows({rows.from, rows.to}).empty())
-      ahead.start(here, persister_.store_address(), prefix, std::move(rows));
+  ahead.retain([&](const std::string& name) { return std::ranges::contains(names, name); });
+  const reply_table& table = persister_.stored_replies();
+  const reply_table::moment now = moment_of(persister_);
+  // A reply that is not in its row yet may be there when the lookup is used.
+  for (const std::string& name : names)
+    if (store::look rows = table.single_rows_of(name, now);
+        ahead.has_room(here) && !table.is_recent(name) &&
+        persister_.uncommitted_rows({rows.from, rows.to}).empty())
+      ahead.start(here, persister_.store_address(), name, std::move(rows));
 }
 
-void idempotent_turn::look_up(std::string prefix) {
-  reading_ = std::move(prefix);
-  const store::look rows = rows_with(reading_);
-  const auto found = persister_.uncommitted_rows({rows.from, rows.to});
-  for (auto row = found.rbegin(); row != found.rend(); ++row)
-    if (!is_of_other_use(**row)) return take_row(*row);
+bool idempotent_turn::lacks_single_row() {
+  key_lookahead* const ahead = name_ == request_name_ ? persister_.lookahead() : nullptr;
+  const auto known = ahead ? ahead->take(name_) : key_lookahead::verdict::unknown;
+  if (known == key_lookahead::verdict::not_requested) look_ahead(*ahead);
+  return known == key_lookahead::verdict::absent || !persister_.stored_replies().has_single_rows();
+}
+
+void idempotent_turn::look_up(std::string name) {
+  name_ = std::move(name);
+  plan_reads();
+}
+
+/// A reply only ever moves from the record to an uncommitted row, and from there to the store. So
+/// it is found although commits continue during the reads.
+void idempotent_turn::plan_reads() {
+  reply_table& table = persister_.stored_replies();
+  const reply_table::moment now = moment_of(persister_);
+  std::optional<store::look> survey = table.survey(now);
+  is_surveying_ = survey.has_value();
+  if (survey) return reads_.push_back(std::move(*survey));
+  const bool may_have_single_row = !lacks_single_row();
+  found_ = table.recent(name_, now);
+  if (choose_reply()) return;
+  reads_ = table.blocks_with(name_, now);
+  if (may_have_single_row) reads_.push_back(table.single_rows_of(name_, now));
+  if (reads_.empty()) return take_reply(nullptr);
+  for (const store::look& rows : reads_)
+    for (const store::piece* const row : persister_.uncommitted_rows({rows.from, rows.to}))
+      collect(*row);
 }
 
 task<> idempotent_turn::read_rows() {
   while (must_read()) {
     auto asked = detail_asked::make(persister_.here(), detail_ref::get(persister_.store_address()),
-                                    rows_with(reading_), longest_wait.count());
+                                    std::move(reads_.back()), longest_wait.count());
+    reads_.pop_back();
     const auto found = co_await asked;
-    take(found.value());
+    take(found.value().rows);
   }
 }
 
-store::look idempotent_turn::rows_with(const std::string& prefix) const {
-  const bool skips_expired = may_expire(persister_.here().home());
-  return {{},
-          max_rows_of_key,
-          skips_expired ? key_at_time(prefix, persister_.wall_now() + 1) : prefix,
-          end_of_prefix(prefix)};
+void idempotent_turn::take(std::span<const store::piece> rows) {
+  if (is_surveying_) {
+    persister_.on_survey(rows);
+    return plan_reads();
+  }
+  for (const store::piece& row : rows) collect(row);
+  if (reads_.empty() && !choose_reply()) take_reply(nullptr);
 }
 
-void idempotent_turn::take(const store::record& found) {
-  for (auto row = found.rows.rbegin(); row != found.rows.rend(); ++row)
-    if (!is_of_other_use(*row)) return take_row(&*row);
-  take_row(nullptr);
+/// A damaged block counts as a damaged reply, because the key may be in it.
+void idempotent_turn::collect(const store::piece& row) {
+  if (!persister_.stored_replies().collect(row, name_, moment_of(persister_), found_))
+    found_.push_back({name_});
+}
+
+/// False: none of the replies that were found answers the request.
+bool idempotent_turn::choose_reply() {
+  std::vector<reply_entry> all = std::exchange(found_, {});
+  std::erase_if(all, [this](const reply_entry& x) { return is_of_other_use(x); });
+  if (all.empty()) return false;
+  std::ranges::stable_sort(all, {}, &reply_entry::expiry);
+  take_reply(&all.back());
+  return true;
 }
 
 /// A request that uses the key again after its expiry gives its asks and timers the same ids.
-bool idempotent_turn::is_of_other_use(const store::piece& row) const {
+bool idempotent_turn::is_of_other_use(const reply_entry& reply) const {
   idempotency_record stored;
-  return reading_ != request_prefix_ && read_value(row.value, stored) &&
+  return name_ != request_name_ && read_value(reply.value, stored) &&
          !is_same_use(stored.requested_at);
 }
 
-void idempotent_turn::take_row(const store::piece* row) {
-  std::string prefix = std::exchange(reading_, {});
-  if (row && !read_value(row->value, stored_.emplace()))
+void idempotent_turn::take_reply(const reply_entry* reply) {
+  if (reply && !read_value(reply->value, stored_.emplace()))
     return refuse({errc::invalid, "the stored reply for the idempotency key '" + clipped(key_, 64) +
                                       "' is damaged"});
-  if (prefix == request_prefix_) return take_request_row(row ? time_in_key(row->key, prefix) : 0);
-  if (!stored_) unanswered_.push_back({std::move(prefix)});
+  if (name_ == request_name_) return take_request_row(reply ? reply->expiry : 0);
+  if (!stored_) unanswered_.push_back({name_});
 }
 
 void idempotent_turn::take_request_row(std::int64_t expiry) {
@@ -231,7 +263,7 @@ void idempotent_turn::take_request_row(std::int64_t expiry) {
     stored_.reset();
   const bool answers_request = tag_.equals_request && (is_same_use(persister_.wall_now()) ||
                                                        !may_expire(persister_.here().home()));
-  if (!stored_ && (!tag_ || answers_request)) unanswered_.push_back({request_prefix_, expiry});
+  if (!stored_ && (!tag_ || answers_request)) unanswered_.push_back({request_name_, expiry});
   if (tag_) return look_up_deferred();
   const stored_message* const message = persister_.stored_in_turn();
   const bool is_reminder = message && !message->reminder.empty();
@@ -255,7 +287,7 @@ void idempotent_turn::look_up_deferred() {
   const stored_message* const message = persister_.stored_in_turn();
   if (message && !message->reminder.empty()) return;
   // No escaped key contains "%-".
-  look_up(request_prefix_.substr(0, request_prefix_.size() - 1) + "%-" + hex_of(tag_.id) + '/');
+  look_up(request_name_.substr(0, request_name_.size() - 1) + "%-" + hex_of(tag_.id) + '/');
 }
 
 /// Whether a request with this key at `time` is a repeat of the one that has deferred the event.
@@ -453,12 +485,9 @@ void idempotent_turn::write(errc code, std::string reply, std::uint8_t kind) {
     persister_.will_store(persister_.group_id(), {data_role::request, &event_schema_, request_});
     persister_.will_store(persister_.group_id(), {data_role::reply, &reply_schema_, request_});
   }
-  for (const missing_row& row : unanswered_) {
-    const std::int64_t expiry = row.expiry != 0 ? row.expiry : usual_expiry;
-    persister_.add_row({key_at_time(row.prefix, expiry), value});
-    persister_.add_row(
-        {key_at_time(std::string{expiry_root}, expiry) + row.prefix.substr(1), row_value(done{})});
-  }
+  for (missing_row& row : unanswered_)
+    persister_.stored_replies().add_to_turn(
+        {std::move(row.name), row.expiry != 0 ? row.expiry : usual_expiry, value});
 }
 
 }  // namespace coppice::detail

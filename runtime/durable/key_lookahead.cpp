@@ -13,8 +13,8 @@ void key_lookahead::lookup::finish() noexcept {
   if (counted_in) --*std::exchange(counted_in, nullptr);
 }
 
-key_lookahead::verdict key_lookahead::take(const std::string& prefix) {
-  const auto found = lookups_.extract(prefix);
+key_lookahead::verdict key_lookahead::take(const std::string& name) {
+  const auto found = lookups_.extract(name);
   if (!found) return verdict::not_requested;
   return found.mapped().is_absent ? verdict::absent : verdict::unknown;
 }
@@ -23,9 +23,9 @@ bool key_lookahead::has_room(const cell& here) const noexcept {
   return in_flight_ < max_in_flight && here.waits() < here.home().pending_asks / 4;
 }
 
-void key_lookahead::start(cell& here, const store::address& at, const std::string& prefix,
+void key_lookahead::start(cell& here, const store::address& at, const std::string& name,
                           store::look rows) {
-  const auto [entry, is_new] = lookups_.try_emplace(prefix);
+  const auto [entry, is_new] = lookups_.try_emplace(name);
   if (!is_new) return;
   lookup& made = entry->second;
   made.counted_in = &in_flight_;

@@ -11,8 +11,9 @@
 
 namespace coppice::detail {
 
-/// Lookups for the idempotency keys of requests that are still in an actor's mailbox. A lookup in
-/// the request's own turn waits behind the previous commit, so each request would need a commit.
+/// Lookups of single rows (see `reply_table`) for requests that are still in an actor's mailbox. A
+/// lookup in the request's own turn waits behind the previous commit, so each request would need a
+/// commit.
 ///
 /// Only the turn that takes a lookup can add a row for its key in this process, and the version
 /// check detects a row from another process.
@@ -26,11 +27,11 @@ class key_lookahead {
   /// `in_flight` is shared by the node, and must outlive this object.
   explicit key_lookahead(std::atomic<std::uint32_t>& in_flight) noexcept : in_flight_(in_flight) {}
 
-  /// Removes the lookup for the rows with this prefix.
-  verdict take(const std::string& prefix);
+  /// Removes the lookup for the reply with this name.
+  verdict take(const std::string& name);
   bool has_room(const cell& here) const noexcept;
-  /// Does nothing if the prefix has a lookup already.
-  void start(cell& here, const store::address& at, const std::string& prefix, store::look rows);
+  /// Does nothing if the name has a lookup already.
+  void start(cell& here, const store::address& at, const std::string& name, store::look rows);
   /// Drops the lookups of requests that have left the mailbox without a turn.
   template <class IsWaiting>
   void retain(const IsWaiting& is_waiting) {

@@ -2,9 +2,10 @@
 #include <coppice/runtime/durable/key_sweep_private.hpp>
 
 #include <coppice/runtime/base/clock_rules_private.hpp>
-#include <coppice/runtime/durable/outbox_keys_private.hpp>
+#include <coppice/runtime/durable/detail/record_format.hpp>
 
 #include <algorithm>
+#include <iterator>
 #include <span>
 #include <utility>
 
@@ -14,21 +15,41 @@ namespace {
 
 std::string expiry_key_at(std::int64_t wall) { return key_at_time(std::string{expiry_root}, wall); }
 
-std::vector<store::change> deletions_of_keys(std::span<const store::piece> listed) {
-  constexpr std::size_t rows_per_change = 50;  // fits into one etcd transaction
-  constexpr std::size_t path_at = expiry_root.size() + time_digits;
-  std::vector<store::change> all;
-  for (const store::piece& row : listed) {
-    // No record has this key, so the change only deletes its rows.
-    if (all.empty() || all.back().pieces.size() >= rows_per_change)
-      all.push_back({'x' + std::to_string(all.size()), 0, {}});
-    if (row.key.size() > path_at)
-      all.back().pieces.push_back({key_at_time(key_root.front() + row.key.substr(path_at),
-                                               time_in_key(row.key, expiry_root)),
-                                   {}});
-    all.back().pieces.push_back({row.key, {}});
+/// The rows are written together, and with others if the change still fits an etcd transaction.
+void add_unguarded(std::vector<store::piece> rows, std::vector<store::change>& to) {
+  constexpr std::size_t rows_per_change = 50;
+  // No record has this key, so the change has only rows.
+  if (to.empty() || to.back().seen != 0 || to.back().pieces.size() + rows.size() > rows_per_change)
+    to.push_back({'x' + std::to_string(to.size()), 0, {}});
+  std::ranges::move(rows, std::back_inserter(to.back().pieces));
+}
+
+/// Returns how many of the expired rows `x/` the step has room for.
+std::size_t fill_step(std::span<const store::piece> expired, std::size_t max_keys,
+                      key_sweep::step& step) {
+  constexpr std::size_t max_records = 256;
+  std::size_t taken = 0;
+  for (; taken < expired.size() && step.keys < max_keys && step.records.size() < max_records;
+       ++taken) {
+    const store::piece& row = expired[taken];
+    const expiry_row listed{row.key};
+    ++step.keys;
+    if (listed.lists_record()) {
+      step.records.push_back(row.key);
+      continue;
+    }
+    std::vector<std::string> names;
+    read_value(row.value, names);
+    step.keys += names.size();
+    if (!listed.name.empty()) names.push_back(key_at_time(std::string{listed.name}, listed.time));
+    std::vector<store::piece> rows;
+    rows.reserve(names.size() + 1);
+    for (const std::string& name : names)
+      rows.push_back({std::string{key_root}.append(listed.path) + name, {}});
+    rows.push_back({row.key, {}});
+    add_unguarded(std::move(rows), step.deletions);
   }
-  return all;
+  return taken;
 }
 
 }  // namespace
@@ -55,7 +76,7 @@ store::look key_sweep::question(const conditions& at, std::uint32_t max_keys) {
   asked_at_ = at;
   max_keys_ = max_keys;
   horizon_ = at.wall + (had_expired_keys_ ? short_horizon_ms : longest_interval_ms);
-  return {{}, max_keys_ + 1, cursor_, expiry_key_at(horizon_), true};
+  return {{}, max_keys_ + 1, cursor_, expiry_key_at(horizon_)};
 }
 
 void key_sweep::choose_role(const std::string& oldest, bool has_expired, const conditions& at) {
@@ -86,19 +107,37 @@ key_sweep::step key_sweep::take(const std::vector<store::piece>& rows, const con
   had_expired_keys_ = expired > 0;
   choose_role(key_of(0), had_expired_keys_, at);
 
-  step next{.keys = is_sweeping_ ? std::min<std::size_t>(expired, max_keys_) : 0};
-  next.deletions = deletions_of_keys(std::span{rows}.first(next.keys));
+  step next;
+  const std::size_t taken =
+      fill_step(std::span{rows}.first(is_sweeping_ ? expired : 0), max_keys_, next);
   next.due = due_of(0);
-  oldest_ = key_of(next.keys);
+  oldest_ = key_of(taken);
   if (had_expired_keys_) cursor_ = rows.front().key;
   // A reply may have been cut short, so only an unexpired row or an empty reply ends the work.
-  const bool may_have_more = next.keys > 0 && (next.keys < expired || expired == rows.size());
-  next.due_afterwards = due_of(may_have_more ? std::min(next.keys, expired - 1) : next.keys);
+  const bool may_have_more = taken > 0 && (taken < expired || expired == rows.size());
+  next.due_afterwards = due_of(may_have_more ? std::min(taken, expired - 1) : taken);
   if (may_have_more) return next;
   if (take_over_at_ != 0) next.wait = take_over_at_ - at.now;
   else next.wait = std::max<tick>(next.due_afterwards - at.now, 0) + shortest_interval_ms;
+  // A record may be listed again for any later time.
+  if (!next.records.empty()) next.wait = shortest_interval_ms;
   next.wait = std::min(next.wait, max_interval_);
   return next;
+}
+
+/// An actor lists its record only once, so the row may go only together with the replies.
+void key_sweep::sweep_record(const std::string& listed, const store::record& found,
+                             std::vector<store::change>& to) const {
+  const expiry_row row{listed};
+  recent_replies replies;
+  const std::optional<std::string_view> rest = split_record(found.value, replies);
+  std::vector<store::piece> rows{{listed, {}}};
+  if (rest && replies.listed_at != 0 && row.name == name_of_listed_record(replies.listed_at)) {
+    if (replies.expiry < asked_at_.wall)
+      return to.push_back({row.record(), found.version, std::string{*rest}, false, rows});
+    rows.push_back({expiry_row_key(replies.expiry, row.path, row.name), row_value(done{})});
+  }
+  add_unguarded(std::move(rows), to);
 }
 
 tick key_sweep::on_failure() {

@@ -2,20 +2,16 @@
 #pragma once
 
 #include <coppice/actors/detail/wheel.hpp>
+#include <coppice/runtime/durable/reply_rows_private.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
 
 #include <cstddef>
 #include <cstdint>
 #include <random>
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace coppice::detail {
-
-/// A key's row is `i/<group>/<actor>/<key>/<expiry>`, so a key that is used again after its expiry
-/// has another row. `x/<expiry>/<group>/<actor>/<key>/` lists the rows in the order of expiry.
-inline constexpr std::string_view key_root = "i/", expiry_root = "x/";
 
 /// Decides when a process deletes the expired idempotency keys of one shard. Pure.
 ///
@@ -39,7 +35,9 @@ class key_sweep {
   };
   struct step {
     std::vector<store::change> deletions{};  ///< in any order
-    std::size_t keys = 0;  ///< that they delete
+    /// The keys of the rows that list a record. Pass each with that record to `sweep_record`.
+    std::vector<std::string> records{};
+    std::size_t keys = 0;  ///< the rows `i/` to delete, and the records
     tick wait = 0;  ///< before the next question; 0: further keys have expired
     /// When the oldest key that may be stored expires, before and after the deletions.
     tick due = 0, due_afterwards = 0;
@@ -53,6 +51,11 @@ class key_sweep {
   step take(const std::vector<store::piece>& rows, const conditions& at);
   /// Call it if the read or a deletion has failed. Returns the wait before the next question.
   tick on_failure();
+
+  /// Adds the change for a row that lists a record. It removes the record's replies if all had
+  /// expired at the last question, and otherwise lists the record again.
+  void sweep_record(const std::string& listed, const store::record& found,
+                    std::vector<store::change>& to) const;
 
  private:
   tick patience();

@@ -84,7 +84,7 @@ class key_sweeper final
     key_sweep sweep;
     tick next_read = 0;  ///< 0: a page is in flight
     key_sweep::step step{};
-    std::size_t unanswered = 0;  ///< of the step's deletions
+    std::size_t unanswered = 0;  ///< of the step's reads or deletions
     bool has_failed = false;
   };
 
@@ -102,14 +102,30 @@ class key_sweeper final
   void execute(shard_part& part, key_sweep::step step) {
     part.step = std::move(step);
     part.job.due_at(part.step.due);
+    if (part.step.keys == 0) return read_after(part, part.step.wait);
+    part.unanswered = part.step.records.size();
+    if (part.unanswered == 0) return write_page(part);
+    for (const std::string& listed : part.step.records)
+      ask(engines_[part.shard], store::look{expiry_row{listed}.record()}, longest_wait)
+          .then([this, &part, &listed](const result<store::record>& found) {
+            if (found) part.sweep.sweep_record(listed, *found, part.step.deletions);
+            else part.has_failed = true;
+            if (--part.unanswered == 0) write_page(part);
+          });
+  }
+
+  /// If an actor has written its record meanwhile, the next page has that record again.
+  void write_page(shard_part& part) {
     part.unanswered = part.step.deletions.size();
-    if (part.unanswered == 0) return read_after(part, part.step.wait);
-    for (store::change& deletion : part.step.deletions)
+    if (part.unanswered == 0) return end_page(part);
+    for (store::change& deletion : part.step.deletions) {
+      const bool may_conflict = deletion.seen != 0;
       ask(engines_[part.shard], std::move(deletion), longest_wait)
-          .then([this, &part](const result<store::written>& outcome) {
-            part.has_failed = part.has_failed || !outcome || outcome->version == 0;
+          .then([this, &part, may_conflict](const result<store::written>& outcome) {
+            if (!outcome || (outcome->version == 0 && !may_conflict)) part.has_failed = true;
             if (--part.unanswered == 0) end_page(part);
           });
+    }
   }
 
   void end_page(shard_part& part) {

@@ -7,6 +7,7 @@
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/key_lookahead_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
+#include <coppice/runtime/durable/reply_table_private.hpp>
 #include <coppice/runtime/durable/rows/actor_rows_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -78,13 +79,6 @@ void persister::update_sharing() noexcept {
 
 bool persister::identifies_commits() const noexcept {
   return context_.nodes > 1 || context_.rules.identify_commits;
-}
-
-key_lookahead* persister::lookahead() {
-  if (commits_.version() == 0) lookahead_.reset();
-  else if (!lookahead_ && here_.depth() > 0)
-    lookahead_ = std::make_unique<key_lookahead>(registry_.lookups_ahead);
-  return lookahead_.get();
 }
 
 void persister::pause_input(bool on) noexcept {
@@ -171,6 +165,7 @@ void persister::start_commit(bool writes) {
   if (writes) {
     if (hook_) hook_->before_commit();
     if (outbox_) add_outbox_to_commit();
+    if (dedup_.replies.listed_at != 0 || !dedup_.replies.all.empty()) add_replies_to_commit();
     if (sent_turns_.count == 0) sent_at_ = here_.now();
     sent_turns_.add(std::exchange(turns_, {}));
     if (identifies_commits())
@@ -181,6 +176,8 @@ void persister::start_commit(bool writes) {
     next.value = std::move(*value);
     phase = next.value.empty() ? commit_state::phase::deleting : commit_state::phase::writing;
     record_has_replies_ = dedup_.has_answers();
+    is_sent_record_listed_ = dedup_.replies.listed_at != 0;
+    record_bytes_ = next.value.size();
     if (state_.allows_stale_reads) in_flight_value_ = next.value;
     if (rows_.has_staged_rows()) next.pieces = rows_.start_commit();
     if (place_->rows && !commits_.is_cleaning_up() && context_.rules.mark_writes)
@@ -214,6 +211,7 @@ void persister::on_store_reply() {
   if (!commit_.answer)
     return fail(exit_reason::kind::failed,
                 error{errc::timeout, "the store did not reply to a commit", here_.path()});
+  if (std::exchange(is_rereading_, false)) return on_record_reread();
   const std::unique_ptr<request_node<store::change>> x{
       static_cast<request_node<store::change>*>(std::exchange(commit_.answer, nullptr))};
   auto got = x->outcome();
@@ -222,7 +220,12 @@ void persister::on_store_reply() {
       return here_.ask(detail_ref::get(place_->at),
                        new request_node<store::change>(std::move(*mark)), commit_,
                        std::chrono::milliseconds::max().count());
-  if (!got && got.error().code() == errc::limit) return retry_later();
+  if (!got && got.error().code() == errc::limit) {  // the disk is full
+    take_commit_back();
+    commits_.on_disk_full();
+    update_input();
+    return here_.expect(commit_, here_.deadline_in(full_disk_retry_ms));
+  }
   if (!got && got.error().code() == errc::invalid && sent_turns_.count > 0) {
     sent_.add(std::move(unsent_));
     unsent_ = std::move(sent_);
@@ -234,15 +237,12 @@ void persister::on_store_reply() {
                 error{got.error().code(), "the actor's state could not be written", here_.path(),
                       got.error().why()});
   const commit_state::outcome outcome = commits_.on_reply(got->version);
-  if (outcome == commit_state::outcome::conflict) {
-    ++place_->conflicts;
-    return fail(
-        exit_reason::kind::renewed,
-        error{errc::moved, "the actor's record has been written by another process", here_.path()});
-  }
+  if (outcome == commit_state::outcome::conflict)
+    return is_record_listed_ ? reread_record() : on_conflict();
   if (outcome == commit_state::outcome::written) {
     std::swap(committed_, in_flight_value_);
     dedup_.commits.confirm();
+    is_record_listed_ = is_sent_record_listed_;
     if (gaps_) gaps_->on_written(sent_at_, here_.now());
     for (const store::piece& row : rows_.in_flight())
       registry_.registered.on_committed(row, place_->shard);
@@ -255,17 +255,20 @@ void persister::on_store_reply() {
   advance();
 }
 
-/// The disk is full, so the next commit includes this one. The output of a write stays in `sent_`,
-/// because an earlier attempt of the store's client may have succeeded.
-void persister::retry_later() {
+void persister::on_conflict() {
+  ++place_->conflicts;
+  fail(exit_reason::kind::renewed,
+       error{errc::moved, "the actor's record has been written by another process", here_.path()});
+}
+
+/// The next commit includes the one in flight. The output of a write stays in `sent_`, because an
+/// earlier attempt of the store's client may have succeeded.
+void persister::take_commit_back() {
   rows_.on_commit_postponed();
   if (commits_.current() == commit_state::phase::checking) {
     sent_.add(std::move(unsent_));
     unsent_ = std::move(sent_);
   }
-  commits_.on_disk_full();
-  update_input();
-  here_.expect(commit_, here_.deadline_in(full_disk_retry_ms));
 }
 
 task<> persister::flush() {

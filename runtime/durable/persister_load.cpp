@@ -7,6 +7,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/durable/removed_fields_private.hpp>
+#include <coppice/runtime/durable/reply_table_private.hpp>
 #include <coppice/runtime/durable/request_kind_private.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -59,11 +60,15 @@ void persister::resolve_last_commit(const commit_log* log, std::uint64_t version
 }
 
 task<> persister::load() {
-  for (std::optional<store::look> question = store::look{record()}; question;) {
+  for (std::optional<store::look> question = first_read(); question;) {
+    const bool has_survey = question->keys_only;
     auto asked = detail_asked::make(here_, detail_ref::get(store_address()), std::move(*question),
                                     longest_wait.count());
     auto found = co_await asked;
+    std::vector<store::piece> surveyed;
+    if (has_survey) surveyed.swap(found.value().rows);
     question = take_record(found.value());
+    if (has_survey && !question) on_survey(surveyed);  // it must not be older than the record
   }
 }
 
@@ -100,6 +105,8 @@ std::optional<store::look> persister::take_record(const store::record& found) {
   load_rows();
   commits_.on_loaded(found.version);
   record_has_replies_ = dedup_.has_answers();
+  is_record_listed_ = dedup_.replies.listed_at != 0;
+  record_bytes_ = found.value.size();
   return std::nullopt;
 }
 
@@ -146,7 +153,7 @@ result<std::string> persister::encoded() {
   const bool current = source_ == source::current;
   record_content content{.preserved = (current ? preserved_ : preserved_before_turn_).get(),
                          .encoded_state = current ? nullptr : &state_before_turn_};
-  if (current ? erased_ : state_before_turn_.empty()) {
+  if (!writes_state()) {
     // The commit of an erase leaves a tombstone, which shows that it was written.
     if (!rows_.has_staged_rows() && is_deletable() &&
         (commits_.is_cleaning_up() || !identifies_commits()))

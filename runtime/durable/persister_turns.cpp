@@ -9,6 +9,7 @@
 #include <coppice/runtime/durable/commit_gaps_private.hpp>
 #include <coppice/runtime/durable/outbox_buffer_private.hpp>
 #include <coppice/runtime/durable/replaced_process_private.hpp>
+#include <coppice/runtime/durable/reply_table_private.hpp>
 #include <coppice/runtime/durable/request_kind_private.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
@@ -202,6 +203,7 @@ void persister::undo_turn() {
   turn_output_ = {};
   rows_.discard_turn();
   if (outbox_) outbox_->discard_turn();
+  if (stored_replies_) stored_replies_->discard_turn();
   if (own_rows_) undo_rows();
 }
 
@@ -368,6 +370,7 @@ void persister::stage_turn(deferred_output* x) {
     commits_.on_changed();
   }
   if (outbox_) stage_outbox();
+  if (stored_replies_) stage_replies();
   unsent_.add(std::move(turn_output_));
   turns_.row_bytes += rows_.stage_turn();
   if (turns_.row_bytes > context_.limits.staged_outbox_bytes) commits_.on_commit_full();

@@ -19,8 +19,9 @@ constexpr std::size_t max_written_state_bytes = std::size_t{64} << 20;
 /// The limit when it is read is higher: a later build may have larger elements, and earlier
 /// releases wrote any state whose encoding fitted.
 constexpr std::size_t most_state_bytes = std::size_t{1} << 30;
-/// The first value of a record. In `shared_format`, a `dedup_table` precedes the state.
-constexpr std::uint64_t lone_format = 1, shared_format = 2;
+/// The first value of a record. In `shared_format`, a `dedup_table` precedes the state. In
+/// `replies_format`, `recent_replies` precede a whole record in `shared_format`.
+constexpr std::uint64_t lone_format = 1, shared_format = 2, replies_format = 4;
 
 std::string text_of(std::span<const std::byte> bytes) {
   return {reinterpret_cast<const char*>(bytes.data()), bytes.size()};
@@ -89,11 +90,21 @@ result<preserved_fields> read_state(const stored_record& record, const state_cod
 
 }  // namespace
 
+std::optional<std::string_view> split_record(std::string_view value, recent_replies& into) {
+  into = {};
+  if (!value.starts_with(static_cast<char>(replies_format))) return value;
+  reader from{std::as_bytes(std::span{value}).subspan(1), most_state_bytes};
+  if (!decode(from, into)) return std::nullopt;
+  return value.substr(value.size() - from.left());
+}
+
 result<stored_record> parse_record(std::string_view value, dedup_table& table) {
   stored_record record;
   if (value.empty()) return record;
   const auto damaged = [] { return error{errc::invalid, "it is damaged"}; };
-  reader from{std::as_bytes(std::span{value}), most_state_bytes};
+  const std::optional<std::string_view> rest = split_record(value, table.replies);
+  if (!rest) return damaged();
+  reader from{std::as_bytes(std::span{*rest}), most_state_bytes};
   std::uint64_t format = 0;
   if (!from.unsigned_integer(format)) return damaged();
   if (format != lone_format && format != shared_format && format != store::tombstone_format)
@@ -139,6 +150,10 @@ result<std::string> encode_record(const dedup_table& table, const state_codec& s
                                   const record_content& content, std::vector<std::byte>& buffer) {
   buffer.clear();
   writer to{buffer};
+  if (table.replies.listed_at != 0) {
+    to.unsigned_integer(replies_format);
+    encode(to, table.replies);
+  }
   to.unsigned_integer(content.what == record_content::kind::tombstone ? store::tombstone_format
                                                                       : shared_format);
   if (content.what != record_content::kind::state) {

@@ -54,6 +54,10 @@ class commit_log {
 
   /// Whether no other process can be looking for its commit here, so the record may be deleted.
   bool has_only(std::uint64_t writer) const noexcept;
+  /// Whether no actor has written the record since the last confirmed commit. `found`: its log.
+  bool has_same_commits(const commit_log& found) const noexcept {
+    return !confirmed_.empty() && confirmed_ == found.confirmed_;
+  }
   /// What became of the pending commit, which was sent `age` ago. `found`: the record's log now;
   /// null if this build cannot parse the record.
   verdict judge(const commit_log* found, std::chrono::milliseconds age) const noexcept;

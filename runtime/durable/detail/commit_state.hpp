@@ -9,7 +9,7 @@ namespace coppice::detail {
 /// at a time; turns that end meanwhile go into the next one. Pure.
 ///
 ///     idle        -> in flight     `begin`; in flight is checking, writing or deleting
-///     in flight   -> idle          `on_reply`, unless it is a conflict
+///     in flight   -> idle          `on_reply`, unless it is a conflict; `on_equal_record`
 ///     in flight   -> backing_off   `on_disk_full`
 ///     idle        -> backing_off   `on_yield`
 ///     backing_off -> idle          `on_backoff_over`
@@ -70,6 +70,8 @@ class commit_state {
   void begin(phase what) noexcept;
   /// `version` 0: the store has rejected the expected version.
   outcome on_reply(std::uint64_t version) noexcept;
+  /// The store has rejected the expected version, but the record has the same state as before.
+  void on_equal_record(std::uint64_t version) noexcept;
   /// Nothing was written.
   void on_disk_full() noexcept;
   /// The write that is due is delayed.

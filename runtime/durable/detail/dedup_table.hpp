@@ -8,6 +8,7 @@
 #include <coppice/runtime/durable/detail/delivery_log.hpp>
 #include <coppice/runtime/durable/detail/derived_keys.hpp>
 #include <coppice/runtime/durable/detail/outbox_ledger.hpp>
+#include <coppice/runtime/durable/detail/recent_replies.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -79,6 +80,8 @@ class dedup_table {
   collection_ledger collections;
   /// Stored as entries whose names begin with `?`.
   saved_counts_by_origin requests;
+  /// Stored in front of the record, by `encode_record`.
+  recent_replies replies;
   /// Of a journal's entry, which is stored like a record. In milliseconds since 1970.
   std::int64_t appended_at = 0;
 

@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-/// Idempotency keys: the reply to a request is stored in a row beside the actor's record, and
+/// Idempotency keys: the reply to a request is committed with the actor's state, and
 /// returned to repeats. See docs/internals/idempotency.md.
 namespace coppice::detail {
 
@@ -124,7 +124,7 @@ class idempotent_turn {
   idempotent_turn& operator=(const idempotent_turn&) = delete;
 
   /// Whether `read_rows` has to precede the handler.
-  bool must_read() const noexcept { return !reading_.empty(); }
+  bool must_read() const noexcept { return !reads_.empty(); }
   task<> read_rows();
 
   /// Whether the handler is to run. Otherwise the reply is `stored_reply`.
@@ -165,15 +165,17 @@ class idempotent_turn {
 
   idempotent_turn(persister& of, const idempotent_event& event, const schema& reply,
                   key_reader key_of);
-  std::string prefix_of(const std::string& key, bool is_derived) const;
-  store::look rows_with(const std::string& prefix) const;
-  void look_ahead(key_lookahead& ahead, key_reader key_of);
-  void look_up(std::string prefix);
-  void take(const store::record& found);
-  void take_row(const store::piece* row);
+  void look_ahead(key_lookahead& ahead);
+  bool lacks_single_row();
+  void look_up(std::string name);
+  void plan_reads();
+  void take(std::span<const store::piece> rows);
+  void collect(const store::piece& row);
+  bool choose_reply();
+  void take_reply(const reply_entry* reply);
   void take_request_row(std::int64_t expiry);
   void look_up_deferred();
-  bool is_of_other_use(const store::piece& row) const;
+  bool is_of_other_use(const reply_entry& reply) const;
   bool is_same_use(std::int64_t time) const;
   bool is_own_request() const;
   void check_content();
@@ -190,11 +192,12 @@ class idempotent_turn {
 
   /// A row that is to get this turn's reply.
   struct missing_row {
-    std::string prefix;
+    std::string name;
     std::int64_t expiry = 0;  ///< 0: after the group's `idempotency_ttl`
   };
 
   persister& persister_;
+  const key_reader key_of_;
   const schema &event_schema_, &reply_schema_;
   const std::string_view request_;  ///< see `name_of_event`
   std::string key_;
@@ -202,10 +205,15 @@ class idempotent_turn {
   bool is_catalogued_ = true;  ///< the group lists the event and its reply as stored types
   const std::int64_t ttl_;  ///< see `request_key`
   std::string short_request_;  ///< see `idempotency_record::request`
-  std::string request_prefix_;  ///< of the rows for the caller's request
+  std::string request_name_;  ///< of the reply to the caller's request
   std::vector<std::uint64_t> fingerprint_, canonical_;
   deferral_tag tag_;  ///< empty: this actor has not deferred the event
-  std::string reading_;  ///< the prefix of the rows to read next; empty: there are none
+  // The current lookup.
+  std::string name_;
+  std::vector<store::look> reads_;  ///< that it still needs
+  bool is_surveying_ = false;
+  std::vector<reply_entry> found_;
+
   std::optional<idempotency_record> stored_;
   std::vector<missing_row> unanswered_;
 };

@@ -20,6 +20,7 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,7 @@ class commit_gaps;
 class key_lookahead;
 class node_context;
 class outbox_buffer;
+class reply_table;
 struct receiver;
 class persister;
 struct actor_rows;
@@ -229,7 +231,13 @@ class persister {
   std::uint64_t unique_number();
   /// See `pending_rows::find`.
   std::vector<const store::piece*> uncommitted_rows(const pending_rows::query& wanted);
-  /// Null while there is no record, whose version would reveal the rows of another process.
+
+  // ---- the replies for idempotency keys: persister_replies.cpp ----------------------------------
+  reply_table& stored_replies();
+  /// Takes the answer to `reply_table::survey`.
+  void on_survey(std::span<const store::piece> rows);
+  /// Null if there is nothing to look up. Also null while there is no record, whose version would
+  /// reveal the rows of another process.
   key_lookahead* lookahead();
 
   // ---- the inbox: stored_turns.cpp --------------------------------------------------------------
@@ -335,6 +343,10 @@ class persister {
   void resolve_last_commit(const commit_log* log, std::uint64_t version);
   /// Whether the record is no longer needed.
   bool is_deletable() const noexcept;
+  /// Whether the next commit writes a state.
+  bool writes_state() const noexcept {
+    return source_ == source::current ? !erased_ : !state_before_turn_.empty();
+  }
   /// Empty text: the record is to be deleted. Fails if the state exceeds a limit.
   result<std::string> encoded();
 
@@ -370,6 +382,13 @@ class persister {
   void add_outbox_to_commit();
   std::uint64_t counter_floor();
 
+  // persister_replies.cpp
+  store::look first_read();
+  void stage_replies();
+  void add_replies_to_commit();
+  void reread_record();
+  void on_record_reread();
+
   // persister_rows.cpp
   void load_rows();
   void erase_rows();
@@ -383,7 +402,8 @@ class persister {
   void gather_or_advance();
   void start_commit(bool writes);
   void on_store_reply();
-  void retry_later();
+  void on_conflict();
+  void take_commit_back();
   bool yields_to_other_owner();
   void update_sharing() noexcept;
   bool identifies_commits() const noexcept;
@@ -410,6 +430,10 @@ class persister {
   dedup_table dedup_;
   tick last_request_at_ = 0;  ///< of a request with an id
   bool record_has_replies_ = false;
+  /// Whether the record, and the one in flight, have `recent_replies`.
+  bool is_record_listed_ = false, is_sent_record_listed_ = false;
+  bool is_rereading_ = false;  ///< the store has rejected the version of the commit in flight
+  std::size_t record_bytes_ = 0;  ///< when it was last read or encoded
   bool erased_ = true;  ///< there is no state
   preserved_fields preserved_;
   std::string committed_, in_flight_value_;  ///< the record's value, if stale reads are allowed
@@ -432,6 +456,7 @@ class persister {
   std::optional<error> refusal_;
   stored_turns stored_;
   std::unique_ptr<outbox_buffer> outbox_;  ///< null until it is needed
+  std::unique_ptr<reply_table> stored_replies_;  ///< likewise
   std::unique_ptr<key_lookahead> lookahead_;  ///< likewise
   std::unique_ptr<actor_rows> own_rows_;  ///< likewise
   tick turn_began_at_ = 0;

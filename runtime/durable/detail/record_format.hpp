@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -44,6 +45,8 @@ struct stored_record {
       joined{};  ///< owns the parts of a state that was stored in two
 };
 
+/// Returns the record without its recent replies, which it puts `into`. Nothing: they are damaged.
+std::optional<std::string_view> split_record(std::string_view value, recent_replies& into);
 /// Reads the record's deduplication table into `table`. An empty `value` counts as erased.
 result<stored_record> parse_record(std::string_view value, dedup_table& table);
 
