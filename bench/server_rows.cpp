@@ -64,7 +64,7 @@ double bare_etcd(const std::string& url) {
   return loop(callers, [&] {
     store::transaction all;
     for (int i = 0; i < callers; ++i) all.put("bare/" + std::to_string(i), value);
-    line.post("kv/txn", all.text(), 5s).value();
+    line.post("KV/Txn", all.text(), 5s).value();
   });
 }
 

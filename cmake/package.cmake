@@ -8,6 +8,7 @@ set(built_engines "")
 set(pc_engines "")
 if(COPPICE_ETCD)
   list(APPEND built_engines etcd)
+  string(APPEND pc_engines " libnghttp2")
 endif()
 if(COPPICE_POSTGRESQL)
   list(APPEND built_engines postgresql)
@@ -34,6 +35,7 @@ install(FILES ${PROJECT_BINARY_DIR}/coppice-config.cmake
               ${PROJECT_SOURCE_DIR}/cmake/FindCAF.cmake
               ${PROJECT_SOURCE_DIR}/cmake/FindCctz.cmake
               ${PROJECT_SOURCE_DIR}/cmake/FindLibbacktrace.cmake
+              ${PROJECT_SOURCE_DIR}/cmake/FindNghttp2.cmake
               ${PROJECT_SOURCE_DIR}/cmake/FindRdKafka.cmake
               ${PROJECT_SOURCE_DIR}/cmake/check_coroutines.cmake
               ${PROJECT_SOURCE_DIR}/cmake/fast_debug_build.cmake

@@ -74,6 +74,7 @@ coppice_tests(tcp durable LINKS coppice_runtime_testing OpenSSL::SSL OpenSSL::Cr
 coppice_tests(trace simulation LINKS coppice_runtime_testing)
 coppice_tests(process simulation LINKS coppice_runtime_testing)
 coppice_tests(engines tree LINKS coppice_runtime coppice_actors_testing rabbitmq::rabbitmq
+              Nghttp2::nghttp2
               PostgreSQL::PostgreSQL LABELS servers)
 coppice_tests(command tree LINKS coppice_runtime coppice_command_parts)
 coppice_tests(runtime tree LINKS coppice_runtime coppice_actors_testing)

@@ -31,7 +31,7 @@ set(CPACK_DEBIAN_UNSPECIFIED_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_UNSPECIFIED_PACKAGE_DEPENDS "libcaf-dev (>= 0.17), libcaf-dev (<< 0.18), \
 libboost1.81-dev | libboost-dev (>= 1.81), libspdlog-dev, libcurl4-openssl-dev, libpq-dev, \
 librabbitmq-dev, librdkafka-dev (>= 2.0), libsqlite3-dev, libcctz-dev, tzdata, libssl-dev, \
-prometheus-cpp-dev")
+libnghttp2-dev, prometheus-cpp-dev")
 set(CPACK_DEBIAN_UNSPECIFIED_PACKAGE_PROVIDES "coppice-runtime (= ${PROJECT_VERSION})")
 set(CPACK_DEBIAN_UNSPECIFIED_PACKAGE_CONFLICTS coppice-runtime)
 set(CPACK_DEBIAN_UNSPECIFIED_PACKAGE_REPLACES coppice-runtime)

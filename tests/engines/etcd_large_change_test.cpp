@@ -26,7 +26,7 @@ class row_consumer {
   /// Returns how many rows have appeared so far.
   std::size_t take() {
     const std::vector<std::string> keys = keys_under(server_, "shop/r/o/");
-    if (!keys.empty()) post(server_, "kv/deleterange", etcd_range{"shop/r/o/", "shop/r/o0"}.text());
+    if (!keys.empty()) post(server_, "KV/DeleteRange", etcd_range{"shop/r/o/", "shop/r/o0"}.text());
     taken_.insert(taken_.end(), keys.begin(), keys.end());
     return taken_.size();
   }
@@ -113,7 +113,7 @@ TEST_CASE("the progress of a large change is stored where earlier releases delet
   row_consumer consumer{one};
   abandon_large_change(one, "s/a", encode_etcd_rows(outbox_rows()));
   const auto stored = [&one](const std::string& key) {
-    return first_entry(post(one, "kv/range", etcd_range{key}.text()));
+    return first_entry(post(one, "KV/Range", etcd_range{key}.text()));
   };
   const etcd_entry note = stored("shop/n/s/a");
 

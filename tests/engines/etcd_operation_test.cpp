@@ -127,36 +127,17 @@ TEST_CASE("a connection to etcd survives changes of users, roles and authenticat
   CHECK(writer->commit(0));
 }
 
-TEST_CASE("etcd with users needs a client certificate without a common name") {
+TEST_CASE("a node logs in to etcd as its user, whatever its certificate's common name is") {
   const servers::etcd one{1, true};
   server_options to = with_tls(add_users(one), one);
   one.etcdctl("auth enable");
-  check_contains(outcome(open_etcd(to)), "common name");
-
-  servers::said_by("cd " + one.file("") +
-                   " && openssl req -new -key client.key -subj /O=shop | openssl x509 -req -days 2"
-                   " -CA ca.crt -CAkey ca.key -extfile client.txt -out client.crt 2>&1");
   CHECK(outcome(start_node(to)) == "succeeded");
 }
 
-TEST_CASE("an etcd without its JSON gateway is reported with its response") {
-  const servers::folder here;
-  const std::string root = servers::root_of("etcd-server", "/usr/bin/etcd");
-  const std::string address = "127.0.0.1:" + std::to_string(test_ports::free_port());
-  const servers::server server{
-      {root + "/usr/bin/etcd", "--enable-grpc-gateway=false", "--data-dir", here.path / "data",
-       "--listen-client-urls=http://" + address, "--advertise-client-urls=http://" + address,
-       "--listen-peer-urls=http://127.0.0.1:" + std::to_string(test_ports::free_port())},
-      root,
-      here.path / "log"};
-  server_options to{.url = "etcd://" + address, .cluster = "shop"};
-  std::string text;
-  servers::wait_until("a response", [&] {
-    text = outcome(open_etcd(to));
-    return text.find("status 404") != std::string::npos;
-  });
-  check_contains(text, "page not found");
-  check_contains(text, "enable-grpc-gateway");
+TEST_CASE("a node needs no JSON gateway in etcd") {
+  const servers::etcd one{1, false, {"--enable-grpc-gateway=false"}};
+  server_options to = options_of(one);
+  CHECK(outcome(overwrite(*opened(to), "a", "1")) == "succeeded");
 }
 
 TEST_CASE("the authority configured for etcd replaces the system's authorities") {

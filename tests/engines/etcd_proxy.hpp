@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <boost/json/serialize.hpp>
-
 #include <poll.h>
 
 #include <functional>
 #include <future>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "etcd_tools.hpp"
+#include "grpc_peer.hpp"
 
 namespace etcd_tools {
 
-/// A node that reaches etcd through an HTTP proxy on loopback, so that a test can act between two
+/// A node that reaches etcd through a proxy on loopback, so that a test can act between two
 /// requests of one operation. The proxy runs on the test's thread and the operation on another.
 class proxied_node {
  public:
@@ -40,10 +40,7 @@ class proxied_node {
     };
     reconnect();
   }
-  ~proxied_node() {
-    for (const int client : clients_) ::close(client);
-    ::close(listener_);
-  }
+  ~proxied_node() { ::close(listener_); }
   proxied_node(const proxied_node&) = delete;
   proxied_node& operator=(const proxied_node&) = delete;
 
@@ -70,50 +67,38 @@ class proxied_node {
     auto done = std::async(std::launch::async, operation);
     while (done.wait_for(0s) != std::future_status::ready) {
       std::vector<pollfd> all{{listener_, POLLIN, 0}};
-      for (const int client : clients_) all.push_back({client, POLLIN, 0});
+      for (const auto& [client, peer] : clients_) all.push_back({client, POLLIN, 0});
       ::poll(all.data(), all.size(), 2);
       for (const pollfd& each : all) {
         if (each.revents == 0) continue;
         if (each.fd == listener_) {
-          clients_.push_back(::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC));
-        } else if (!forward(each.fd, on_request)) {
-          ::close(each.fd);
-          std::erase(clients_, each.fd);
+          const int client = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
+          clients_.try_emplace(client, client);
+        } else if (!forward(clients_.at(each.fd), on_request)) {
+          clients_.erase(each.fd);
         }
       }
     }
     return done.get();
   }
 
-  /// Forwards one request. Returns whether the connection stays open.
-  bool forward(int client, const observer& on_request) {
-    std::string head;
-    for (char c = 0; !head.ends_with("\r\n\r\n"); head += c)
-      if (::recv(client, &c, 1, 0) != 1) return false;
-    const auto word_after = [&head](const std::string& label) {
-      const std::size_t at = head.find(label) + label.size();
-      return head.substr(at, head.find_first_of(" \r", at) - at);
-    };
-    std::string body(from_decimal(word_after("Content-Length: ")), '\0');
-    if (::recv(client, body.data(), body.size(), MSG_WAITALL) != std::ssize(body)) return false;
-    const auto answer = upstream_.post(word_after("/v3/").c_str(), body, 60s);
-    const response fate = on_request ? on_request(body) : response::delivered;
+  /// Forwards a request once it is complete. Returns whether the connection stays open.
+  bool forward(grpc_peer& client, const observer& on_request) {
+    if (!client.exchange()) return false;
+    if (!client.has_call()) return true;
+    const grpc_peer::call asked = client.take_call();
+    const auto answer = upstream_.post(asked.path.c_str(), asked.body, 60s);
+    const response fate = on_request ? on_request(asked.body) : response::delivered;
     if (fate == response::lost) return false;
-    const bool full = fate == response::etcd_is_full, succeeded = answer && !full;
-    const boost::json::object failure{
-        {"message", full ? "etcdserver: mvcc: database space exceeded" : outcome(answer)}};
-    const std::string text =
-        succeeded ? boost::json::serialize(*answer) : boost::json::serialize(failure);
-    const std::string reply = std::string{succeeded ? "HTTP/1.1 200 OK" : "HTTP/1.1 400 Error"} +
-                              "\r\nContent-Length: " + std::to_string(text.size()) + "\r\n\r\n" +
-                              text;
-    return ::send(client, reply.data(), reply.size(), MSG_NOSIGNAL) == std::ssize(reply);
+    if (fate == response::etcd_is_full)
+      return client.refuse("etcdserver: mvcc: database space exceeded");
+    return answer ? client.answer(answer->bytes()) : client.refuse(outcome(answer));
   }
 
   server_options options_;
   etcd_connection upstream_;
   const int listener_ = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  std::vector<int> clients_;
+  std::map<int, grpc_peer> clients_;
   std::unique_ptr<database> store_;
 };
 
@@ -125,16 +110,15 @@ inline void abandon_large_change(const servers::etcd& server, const std::string&
   t.put(parts + '0', encoded_rows);
   t.put("shop/r/" + key, "state");
   t.put("shop/n/" + key, parts + '1');
-  post(server, "kv/txn", t.text());
+  post(server, "KV/Txn", t.text());
 }
 
 /// The keys in etcd under a prefix that ends in '/', without that prefix.
 inline std::vector<std::string> keys_under(const servers::etcd& server, const std::string& prefix) {
   const auto found =
-      post(server, "kv/range", etcd_range{prefix, etcd_keys::end_of(prefix), 0, true}.text());
+      post(server, "KV/Range", etcd_range{prefix, etcd_keys::end_of(prefix), 0, true}.text());
   std::vector<std::string> keys;
-  for (const auto& each : list_of(found, "kvs"))
-    keys.push_back(entry_of(each).key.substr(prefix.size()));
+  for (const etcd_entry& each : entries_in(found)) keys.push_back(each.key.substr(prefix.size()));
   return keys;
 }
 

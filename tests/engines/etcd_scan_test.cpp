@@ -11,7 +11,7 @@ const look outbox_scan{{}, 100, "o/", "o0"};
 void put_rows(const servers::etcd& server, int first, int count) {
   transaction t;
   for (int i = first; i < first + count; ++i) t.put("shop/r/o/" + std::to_string(i), "x");
-  post(server, "kv/txn", t.text());
+  post(server, "KV/Txn", t.text());
 }
 
 TEST_CASE("the first scan of an etcd connection finishes all abandoned large changes") {
@@ -33,7 +33,7 @@ TEST_CASE("later scans check for notes once a second, and finish those that two 
   abandon_large_change(one, "s/a", encode_etcd_rows({{"o/1", "x"}}));
   int checks = 0;
   const auto count_checks = [&](const std::string& request) {
-    checks += request.find('"' + base64("shop/n0") + '"') != std::string::npos;
+    checks += request.contains("shop/n0");
     return proxied_node::response::delivered;
   };
 
@@ -64,7 +64,7 @@ TEST_CASE("a scan of etcd succeeds while etcd is too full to finish an abandoned
   int refused = 0;
 
   const auto found = node.read(outbox_scan, [&](const std::string& request) {
-    if (request.find("request_put") == std::string::npos) return proxied_node::response::delivered;
+    if (!request.contains("shop/r/t/1")) return proxied_node::response::delivered;
     ++refused;
     return proxied_node::response::etcd_is_full;
   });
@@ -85,11 +85,10 @@ TEST_CASE("a scan of etcd that takes several requests returns the rows of one re
   bool changed = false;
 
   const auto found = node.read(scan, [&](const std::string& request) {
-    if (request.find(base64("shop/r/o0")) != std::string::npos && !std::exchange(changed, true)) {
+    if (request.contains("shop/r/o0") && !std::exchange(changed, true)) {
       put_rows(one, 100, 1);
       put_rows(one, 300, 1);
-      if (compacts)
-        post(one, "kv/compaction", "{\"revision\":" + std::to_string(revision(one)) + '}');
+      if (compacts) compact(one, revision(one));
     }
     return proxied_node::response::delivered;
   });
@@ -98,7 +97,7 @@ TEST_CASE("a scan of etcd that takes several requests returns the rows of one re
   CHECK(found.value().rows.size() == (compacts ? 52 : 50));
 }
 
-TEST_CASE("a scan of a few rows without a key is one etcd request, also when it checks for notes") {
+TEST_CASE("a scan of a few rows is one etcd request, also when it checks for notes") {
   const servers::etcd one{1};
   proxied_node node{one};
   put_rows(one, 100, 8);
@@ -108,8 +107,11 @@ TEST_CASE("a scan of a few rows without a key is one etcd request, also when it 
     return proxied_node::response::delivered;
   };
 
-  for (int i = 0; i < 2; ++i)
-    CHECK(node.read(outbox_scan, count_requests).value().rows.size() == 8);
+  look scan = outbox_scan;
+  SUBCASE("without a key") {}
+  SUBCASE("with a key") { scan.key = "s/a"; }
+
+  for (int i = 0; i < 2; ++i) CHECK(node.read(scan, count_requests).value().rows.size() == 8);
 
   CHECK(requests == 2);
 }

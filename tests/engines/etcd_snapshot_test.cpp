@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Backup and restore of one cluster's records in etcd.
-#include <boost/json/serialize.hpp>
-
 #include <iterator>
 #include <map>
 #include <random>
@@ -98,8 +96,8 @@ TEST_CASE("an etcd backup is one revision although records change and history is
         next.erase(key);
       }
     }
-    const std::uint64_t now = revision_in(post(one, "kv/txn", t.text()));
-    post(one, "kv/compaction", R"({"revision":)" + std::to_string(now) + '}');
+    const std::uint64_t now = revision_in(post(one, "KV/Txn", t.text()));
+    compact(one, now);
     history.push_back(next);
     if (history.size() != restart_at) return;
     one[0].kill();
@@ -126,11 +124,11 @@ TEST_CASE("an etcd backup includes committed large changes, and no uncommitted o
   t.put(note.part_key(1), rows.substr(9));
   t.put(keys.note("q"), note.text());
   t.put(keys.parts("q") + "you-1/0", encode_etcd_rows({{"q/uncommitted", "new"}}));
-  post(one, "kv/txn", t.text());
+  post(one, "KV/Txn", t.text());
 
   CHECK((back_up(to) == records{{"q", "parent"}, {"q/added", "new"}, {"q/changed", "new"}}));
 
-  post(one, "kv/deleterange", etcd_range{note.part_key(1)}.text());
+  post(one, "KV/DeleteRange", etcd_range{note.part_key(1)}.text());
   check_contains(outcome(read_etcd_snapshot(to).value()->next()), "damaged");
 }
 
@@ -214,9 +212,9 @@ TEST_CASE("tombstones that are restored into etcd expire") {
   const servers::etcd one{1};
   restore(options_of(one), {{"s/erased", "\x03"}, {"s/live", "\x02"}, {"q/row", "\x03"}});
   CHECK(back_up(options_of(one)).size() == 3);
-  const auto leases = post(one, "lease/leases", "{}");
-  for (const auto& lease : list_of(leases, "leases"))
-    post(one, "lease/revoke", boost::json::serialize(lease));
+  constexpr etcd_message::field leases = 2;  // each has the form of a request to revoke it
+  for (const etcd_message& lease : post(one, "Lease/LeaseLeases", {}).parts(leases))
+    post(one, "Lease/LeaseRevoke", std::string{lease.bytes()});
   CHECK((back_up(options_of(one)) == records{{"s/live", "\x02"}, {"q/row", "\x03"}}));
 }
 

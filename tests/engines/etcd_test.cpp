@@ -76,12 +76,12 @@ TEST_CASE("a large change whose answer was lost is finished by the next try") {
   for (std::size_t i = 0; i < 2; ++i) {
     transaction part;
     part.put(parts + '/' + std::to_string(i), whole.substr(i * 1'250'000, 1'250'000));
-    REQUIRE(line.post("kv/txn", part.text(), 60s));
+    REQUIRE(line.post("KV/Txn", part.text(), 60s));
   }
   transaction record;
   record.put("shop/r/q/1", c.value);
   record.put("shop/n/q/1", parts + "/2");
-  REQUIRE(line.post("kv/txn", record.text(), 5s));
+  REQUIRE(line.post("KV/Txn", record.text(), 5s));
 
   CHECK(write_large(*shop, to, c).value().front().version == 0);  // it is there already
   for (const piece& p : c.pieces) CHECK(read_large(*shop, to, {p.key}).value == large);
@@ -194,7 +194,7 @@ TEST_CASE("etcd expires tombstones, and no other value that starts with byte 3")
   const auto shop = opened(to);
   expires_only_tombstones(shop, [&one] {
     const auto answer = boost::json::parse(one.ask(0, "lease/leases", "{}"));
-    for (const auto& lease : list_of(answer, "leases"))
+    for (const auto& lease : answer.at("leases").as_array())
       one.ask(0, "lease/revoke", boost::json::serialize(lease));
   });
 }

@@ -21,15 +21,19 @@ inline void check_contains(const std::string& text, const std::string& words) {
 }
 
 /// Sends a request that must succeed, without any maintenance.
-inline boost::json::value post(const servers::etcd& server, const char* path,
-                               const std::string& body) {
+inline etcd_message post(const servers::etcd& server, const char* path, const std::string& body) {
   server_options to = options_of(server);
   to.maintenance = false;
   return etcd_client{to}.post(path, body).value();
 }
 
 inline std::uint64_t revision(const servers::etcd& server) {
-  return revision_in(post(server, "kv/range", etcd_range{"any"}.text()));
+  return revision_in(post(server, "KV/Range", etcd_range{"any"}.text()));
+}
+
+inline void compact(const servers::etcd& server, std::uint64_t up_to) {
+  post(server, "KV/Compact",
+       etcd_request{}.number(etcd_field::compaction_request::revision, up_to).bytes);
 }
 
 /// Writes a record whatever its version, and returns the new version.
@@ -53,7 +57,7 @@ inline void fill_with_history(const servers::etcd& server) {
   transaction put;
   put.put("other/key", std::string(100'000, 'x'));
   servers::wait_until("a full etcd", [&] {
-    const auto done = client.post("kv/txn", put.text());
+    const auto done = client.post("KV/Txn", put.text());
     return !done && done.error().code() == coppice::errc::limit;
   });
 }

@@ -33,7 +33,7 @@ switch_to coppice-dev
 
 # A service can need any of these, even if the command does not.
 needed=$(dependencies coppice-runtime)
-for name in lib{caf-core,cctz,curl,pq,prometheus-cpp-core,rabbitmq,rdkafka,spdlog,sqlite,ssl} tzdata; do
+for name in lib{caf-core,cctz,curl,nghttp2,pq,prometheus-cpp-core,rabbitmq,rdkafka,spdlog,sqlite,ssl} tzdata; do
   [[ $needed == *"$name"* ]] || fail "coppice-runtime does not depend on $name"
 done
 [[ $needed != *-dev* ]] || fail "coppice-runtime depends on a development package: $needed"

@@ -20,21 +20,19 @@ etcd_range abandoned_changes::check_request() const {
   return {notes, etcd_keys::end_of(notes), notes_per_page};
 }
 
-result<bool> abandoned_changes::finish(const boost::json::value& first_page,
-                                       std::uint64_t revision) {
+result<bool> abandoned_changes::finish(const etcd_message& first_page, std::uint64_t revision) {
   const auto started = std::chrono::steady_clock::now();
   const std::uint64_t abandoned_up_to = checked_revision_ == 0 ? revision : checked_revision_;
   bool found_any = false;
   etcd_range rest = check_request();
-  for (boost::json::value page = first_page;;) {
-    for (const boost::json::value& key_value : list_of(page, "kvs")) {
-      const etcd_entry note = entry_of(key_value);
+  for (etcd_message page = first_page;;) {
+    for (const etcd_entry& note : entries_in(page)) {
       rest.key = note.key + '\0';
       if (note.revision > abandoned_up_to) continue;
       found_any = true;
       if (auto done = finish_or_warn(note); !done) return done.error();
     }
-    if (!is_true(page, "more")) break;
+    if (!page.flag(etcd_field::range_response::more)) break;
     auto next = session_.get(rest);
     if (!next) return next.error();
     page = std::move(*next);

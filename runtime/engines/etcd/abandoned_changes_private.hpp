@@ -25,7 +25,7 @@ class abandoned_changes {
   /// Takes the result of `check_request` and etcd's revision at that time. Returns whether rows may
   /// have changed. A change that is damaged or does not fit into etcd causes a warning and no
   /// error, because reads must keep working; the next check tries it again.
-  result<bool> finish(const boost::json::value& first_page, std::uint64_t revision);
+  result<bool> finish(const etcd_message& first_page, std::uint64_t revision);
 
  private:
   result<void> finish_or_warn(const etcd_entry& note);

@@ -246,10 +246,10 @@ class etcd_hold final : public snapshot_hold {
       transaction hold;
       if (std::chrono::steady_clock::now() < deadline) hold.compare(keys_.hold(), 0);
       hold.put(keys_.hold(), token_);
-      const auto response = client_.post("kv/txn", hold.text());
+      const auto response = client_.post("KV/Txn", hold.text());
       if (!response) return response.error();
       revision_ = revision_in(*response);
-      if (is_true(*response, "succeeded")) return {};
+      if (has_succeeded(*response)) return {};
     }
   }
 
@@ -259,9 +259,9 @@ class etcd_hold final : public snapshot_hold {
     release.compare(keys_.hold(), revision_);
     release.get({keys_.mark()});
     release.drop(keys_.hold());
-    const auto response = client_.post("kv/txn", release.text());
+    const auto response = client_.post("KV/Txn", release.text());
     if (!response) return response.error();
-    if (!is_true(*response, "succeeded")) return ended_early;
+    if (!has_succeeded(*response)) return ended_early;
     if (decode_etcd_mark(first_entry(range_in(*response)).value).id != reader_->id())
       return changed_concurrently();
     if (reached_.wait_for(watch_timeout) != std::future_status::ready)

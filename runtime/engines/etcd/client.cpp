@@ -20,7 +20,7 @@ constexpr std::size_t max_page_response_bytes = std::size_t{16} << 20;
 
 }  // namespace
 
-result<boost::json::value> etcd_client::post(const char* path, std::string_view body) {
+result<etcd_message> etcd_client::post(const char* path, std::string_view body) {
   for (std::size_t attempt = 1;; ++attempt) {
     auto response = post_once(path, body);
     if (response || response.error().code() != errc::unreachable) return response;
@@ -33,7 +33,7 @@ result<boost::json::value> etcd_client::post(const char* path, std::string_view 
   }
 }
 
-result<boost::json::value> etcd_client::post_once(const char* path, std::string_view body) {
+result<etcd_message> etcd_client::post_once(const char* path, std::string_view body) {
   if (!line_) {
     const auto server = next_etcd_server(options_);
     if (!server) return server.error();
@@ -45,7 +45,7 @@ result<boost::json::value> etcd_client::post_once(const char* path, std::string_
   if (!response && response.error().code() == errc::limit && make_room_in_etcd(*line_, options_))
     response = line_->post(path, body, timeout);
   if (!response) return response;
-  const std::string_view id = text_of(part_of(*response, "header"), "cluster_id");
+  const std::string id = cluster_id_in(*response);
   if (servers_id_.empty()) servers_id_ = id;
   if (servers_id_ == id) return response;
   return error{errc::failed,
@@ -54,21 +54,21 @@ result<boost::json::value> etcd_client::post_once(const char* path, std::string_
 }
 
 result<etcd_entry> etcd_client::get(const std::string& key) {
-  const auto found = post("kv/range", etcd_range{key}.text());
+  const auto found = post("KV/Range", etcd_range{key}.text());
   if (!found) return found.error();
   return first_entry(*found);
 }
 
 result<etcd_client::key_count> etcd_client::count(const std::string& prefix) {
   const etcd_range all{.key = prefix, .end = etcd_keys::end_of(prefix), .count_only = true};
-  const auto found = post("kv/range", all.text());
+  const auto found = post("KV/Range", all.text());
   if (!found) return found.error();
-  return key_count{number_of(*found, "count"), revision_in(*found)};
+  return key_count{found->number(etcd_field::range_response::count), revision_in(*found)};
 }
 
 result<std::vector<etcd_entry>> etcd_client::next_page(etcd_pager& pager, bool keys_only) {
   const auto request = [&] {
-    return post("kv/range", etcd_range{pager.from(), pager.end(), page_keys_, keys_only}.text());
+    return post("KV/Range", etcd_range{pager.from(), pager.end(), page_keys_, keys_only}.text());
   };
   auto found = request();
   if (!found && found.error().code() == errc::overloaded) {

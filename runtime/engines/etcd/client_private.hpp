@@ -19,7 +19,7 @@ class etcd_client {
   explicit etcd_client(server_options& options) : options_(options) {}
 
   /// Errors are those of `etcd_connection::post`.
-  result<boost::json::value> post(const char* path, std::string_view body);
+  result<etcd_message> post(const char* path, std::string_view body);
   /// Works on a full etcd too, as do `count` and `next_page`.
   result<etcd_entry> get(const std::string& key);
 
@@ -37,7 +37,7 @@ class etcd_client {
   /// etcd limits a page by keys, not by bytes, and any value may have a megabyte.
   static constexpr std::size_t min_page_keys = 2, max_page_keys = 256;
 
-  result<boost::json::value> post_once(const char* path, std::string_view body);
+  result<etcd_message> post_once(const char* path, std::string_view body);
 
   server_options& options_;
   std::unique_ptr<etcd_connection> line_;

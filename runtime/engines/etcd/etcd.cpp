@@ -67,7 +67,8 @@ class etcd : public database {
   }
   result<void> write_small(std::span<const small_change> all);
   result<void> write_nested(std::span<const small_change> all);
-  result<bool> finish_changes(std::size_t looks, bool checks, const boost::json::value& response);
+  result<bool> finish_changes(std::size_t looks, bool checks, std::span<const etcd_message> ranges,
+                              std::uint64_t revision);
 
   server_options& options_;
   etcd_session session_;
@@ -154,8 +155,9 @@ result<void> etcd::write_small(std::span<const small_change> all) {
     if (auto added = add(flat, c); !added) return added;
   const auto response = session_.run(std::move(flat));
   if (!response) return response.error();
-  if (!is_true(*response, "succeeded")) return all.size() > 1 ? write_nested(all) : result<void>{};
-  for (const small_change& c : all) acknowledge(c, revision_in(*response));
+  if (!has_succeeded(*response)) return all.size() > 1 ? write_nested(all) : result<void>{};
+  const std::uint64_t revision = revision_in(*response);
+  for (const small_change& c : all) acknowledge(c, revision);
   return {};
 }
 
@@ -172,10 +174,9 @@ result<void> etcd::write_nested(std::span<const small_change> all) {
   if (writes) batch.put(keys().quota_check(), {});
   const auto response = session_.run(std::move(batch));
   if (!response) return response.error();
-  const boost::json::array& results = list_of(*response, "responses");
+  const std::vector<etcd_message> results = results_in(*response, etcd_field::operation::txn);
   for (std::size_t i = 0; i < std::min(all.size(), results.size()); ++i)
-    if (is_true(part_of(results[i], "response_txn"), "succeeded"))
-      acknowledge(all[i], revision_in(*response));
+    if (has_succeeded(results[i])) acknowledge(all[i], revision_in(*response));
   return {};
 }
 
@@ -192,21 +193,22 @@ result<std::uint64_t> etcd::take_number() {
     take.put(keys().number(), std::to_string(next));
     const auto taken = session_.run_repeatable(std::move(take));
     if (!taken) return taken.error();
-    if (is_true(*taken, "succeeded")) return next;
+    if (has_succeeded(*taken)) return next;
   }
 }
 
 // ---- reading ------------------------------------------------------------------------------------
 
-/// Whether the first page of the scan is read in the same request as the records. A scan with a key
-/// is not, because its record may have a note, and the page would then be read in vain.
-bool sends_first_page(const look& l) { return l.key.empty() && l.most > 0 && l.from < l.to; }
+/// Whether the first page of the scan is read in the same request as the records.
+bool sends_first_page(const look& l) { return l.most > 0 && l.from < l.to; }
 
 /// The leading looks that fit into one request.
 std::span<const look> looks_of_one_request(std::span<const look> all) {
   std::size_t count = 0, pages = 0;
   for (; count < std::min(all.size(), etcd_reads_per_request); ++count)
-    if (sends_first_page(all[count]) && ++pages > etcd_first_pages_per_request) break;
+    if (sends_first_page(all[count]) && !all[count].keys_only &&
+        ++pages > etcd_first_pages_per_request)
+      break;
   return all.first(count);
 }
 
@@ -229,17 +231,22 @@ result<std::vector<record>> etcd::read_together(std::span<const look> all) {
   }
   const auto found = session_.run_repeatable(std::move(each));
   if (!found) return found.error();
-  const auto pages_outdated = finish_changes(all.size(), checks, *found);
+  const std::vector<etcd_message> ranges = results_in(*found, etcd_field::operation::range);
+  const auto pages = static_cast<std::size_t>(std::ranges::count_if(all, &sends_first_page));
+  std::size_t page_index = 2 * all.size() + (checks ? 1 : 0);
+  if (ranges.size() != page_index + pages)
+    return error{errc::unreachable, "etcd has not answered all reads of a transaction"};
+  const std::uint64_t revision = revision_in(*found);
+  const auto pages_outdated = finish_changes(all.size(), checks, ranges, revision);
   if (!pages_outdated) return pages_outdated.error();
   std::vector<record> records(all.size());
-  std::size_t page_index = 2 * all.size() + (checks ? 1 : 0);
   auto scan = scans.begin();
   for (std::size_t i = 0; i < all.size(); ++i) {
-    etcd_entry entry = first_entry(range_in(*found, 2 * i));
+    etcd_entry entry = first_entry(ranges[2 * i]);
     records[i] = {version_of(entry.revision), std::move(entry.value)};
     if (all[i].most == 0) continue;
     if (sends_first_page(all[i]) && !*pages_outdated)
-      scanner_.add_page(all[i], *scan, *found, page_index++);
+      scanner_.add_page(all[i], *scan, ranges[page_index++], revision);
     auto rows = scanner_.complete(all[i], std::move(*scan++));
     if (!rows) return rows.error();
     records[i].rows = std::move(*rows);
@@ -249,17 +256,17 @@ result<std::vector<record>> etcd::read_together(std::span<const look> all) {
 }
 
 /// Finishes the large changes whose notes `read_together` has found. Returns whether rows may have
-/// changed since `response`.
+/// changed since `revision`.
 result<bool> etcd::finish_changes(std::size_t looks, bool checks,
-                                  const boost::json::value& response) {
+                                  std::span<const etcd_message> ranges, std::uint64_t revision) {
   bool found_any = false;
   for (std::size_t i = 0; i < looks; ++i) {
-    const etcd_entry note = first_entry(range_in(response, 2 * i + 1));
+    const etcd_entry note = first_entry(ranges[2 * i + 1]);
     found_any = found_any || note.revision != 0;
     if (auto done = finish_large_change(session_, note); !done) return done.error();
   }
   if (!checks) return found_any;
-  const auto abandoned = abandoned_.finish(range_in(response, 2 * looks), revision_in(response));
+  const auto abandoned = abandoned_.finish(ranges[2 * looks], revision);
   if (!abandoned) return abandoned.error();
   return found_any || *abandoned;
 }

@@ -2,45 +2,43 @@
 #pragma once
 
 #include <coppice/runtime/base/libcurl_private.hpp>
+#include <coppice/runtime/engines/etcd/message_private.hpp>
 #include <coppice/runtime/store/servers_private.hpp>
 
-#include <boost/json/value.hpp>
-
-#include <array>
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <stop_token>
 #include <string>
 #include <string_view>
-#include <utility>
 
 namespace coppice::store {
 
-/// A connection to the JSON gateway of one etcd server. If the URL names a user, the connection
-/// logs in before its first request and whenever etcd rejects its token. Not thread-safe.
+class grpc_channel;
+
+/// A gRPC connection to one etcd server. If the URL names a user, the connection logs in before
+/// its first request and whenever etcd rejects its token. Not thread-safe.
 class etcd_connection {
  public:
-  /// Receives the next bytes of a response. Returns false to abort the request.
-  using receiver = std::function<bool(std::string_view)>;
+  /// Receives the next message of a response. Returns false to abort the request.
+  using receiver = std::function<bool(const etcd_message&)>;
 
   /// `server`: host and port.
   etcd_connection(const server_options& to, const std::string& server);
+  ~etcd_connection();
   etcd_connection(const etcd_connection&) = delete;
   etcd_connection& operator=(const etcd_connection&) = delete;
 
+  /// `path` is a service and a method, such as `KV/Txn`.
+  ///
   /// Errors: `limit`, etcd is full; `invalid`, the request can never succeed; `overloaded`, the
   /// response exceeds `max_response_bytes`; `unreachable`, the outcome is unknown and a later
   /// attempt may succeed.
-  result<boost::json::value> post(const char* path, std::string_view body,
-                                  std::chrono::milliseconds timeout);
+  result<etcd_message> post(const char* path, std::string_view body,
+                            std::chrono::milliseconds timeout);
   /// Sends a request whose response has no end. Blocks until `stop` is requested, the receiver
   /// aborts or the connection breaks, and returns the reason.
-  error stream(const char* path, std::string_view body, receiver to);
-  /// On a connection to the peer port: gets an absolute path, whose response must be JSON.
-  result<boost::json::value> get_from_peer(const char* path, std::string_view body,
-                                           std::chrono::milliseconds timeout);
-  /// On a connection to the peer port: the list of members, and the id of their cluster.
-  result<std::pair<boost::json::value, std::string>> get_members(std::chrono::milliseconds timeout);
+  error stream(const char* path, std::string_view body, const receiver& to);
 
   /// From now on a lost connection is an error and is not replaced, because a new connection might
   /// lead to a different etcd cluster.
@@ -51,20 +49,23 @@ class etcd_connection {
 
  private:
   result<void> log_in(std::chrono::milliseconds timeout);
-  void set_token(std::string_view token);
-  result<boost::json::value> post_once(const char* path, std::string_view body,
-                                       std::chrono::milliseconds timeout);
-  result<long> transfer(const char* path, std::string_view body, std::chrono::milliseconds timeout,
-                        receiver to);
+  result<etcd_message> post_once(const char* path, std::string_view body,
+                                 std::chrono::milliseconds timeout);
+  result<void> call(const char* path, std::string_view body, std::chrono::milliseconds timeout,
+                    const receiver& to);
   error failure(errc code, const std::string& reason) const;
 
-  const std::string origin_, user_;
-  const secret password_;
-  libcurl::header_list headers_;
-  const libcurl::easy curl_ = libcurl::make_easy();
-  std::array<char, CURL_ERROR_SIZE> curl_error_{};
+  const server_options options_;
+  const std::string server_, user_;
+  std::string token_;
+  std::unique_ptr<grpc_channel> channel_;  ///< null while there is no connection
   bool may_connect_ = true, logged_in_ = false;
 };
+
+/// A handle with the store's options for TLS. Throws if libcurl cannot be set up.
+libcurl::easy etcd_handle(const server_options& options);
+/// The scheme with host and port.
+std::string etcd_origin(const server_options& options, const std::string& server);
 
 /// Host and port of the server that `server_options::next_server` selects.
 result<std::string> next_etcd_server(const server_options& options);

@@ -38,7 +38,7 @@ result<std::optional<etcd_entry>> read_staged(etcd_session& session, const etcd_
   read.get({key});
   const auto found = session.run_repeatable(std::move(read));
   if (!found) return found.error();
-  if (!is_true(*found, "succeeded")) return std::optional<etcd_entry>{};
+  if (!has_succeeded(*found)) return std::optional<etcd_entry>{};
   return std::optional{first_entry(range_in(*found))};
 }
 
@@ -75,7 +75,7 @@ result<void> place_rows(etcd_session& session, const etcd_entry& note,
     }
     const auto done = session.run_repeatable(std::move(batch));
     if (!done) return done.error();
-    if (is_true(*done, "succeeded")) {
+    if (has_succeeded(*done)) {
       if (placed == rows.size()) return {};
       progress = {placed, revision_in(*done)};
       continue;
@@ -122,7 +122,7 @@ result<std::uint64_t> stage_and_commit(etcd_session& session, const change& c,
   commit.put(session.keys().note(c.key), note.text());
   const auto committed = session.run(std::move(commit));
   if (!committed) return committed.error();
-  return is_true(*committed, "succeeded") ? revision_in(*committed) : 0;
+  return has_succeeded(*committed) ? revision_in(*committed) : 0;
 }
 
 /// Finishes the record's pending change, if there is one, and returns the record's revision.

@@ -31,6 +31,11 @@ std::optional<Value> from_etcd_value(std::string_view bytes) {
 
 }  // namespace
 
+std::string tombstone_lease_request() {
+  constexpr std::chrono::seconds lifetime = std::chrono::days{1} + tombstone_lease_reuse;
+  return etcd_request{}.number(etcd_field::lease_grant::requested_ttl, lifetime.count()).bytes;
+}
+
 store_mark new_etcd_mark() {
   store_mark mark;
   std::random_device random;

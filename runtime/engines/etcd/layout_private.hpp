@@ -40,7 +40,7 @@ class etcd_keys {
 };
 
 /// Tombstones share a lease of 25 hours for one hour, so each lives for at least a day.
-inline constexpr std::string_view tombstone_lease_request = R"({"TTL":"90000"})";
+std::string tombstone_lease_request();
 inline constexpr std::chrono::hours tombstone_lease_reuse{1};
 
 /// The format in the store mark during a restore. All releases refuse a format above their own.

@@ -27,35 +27,40 @@ void warn_of_failure(server_options& options, const std::string& action, const e
 /// `physical`: waits until the space is free.
 void compact_history(etcd_connection& line, server_options& options, bool physical) {
   options.written = 0;
-  auto done = line.post("kv/range", etcd_range{etcd_keys{options.cluster}.mark()}.text(),
+  auto done = line.post("KV/Range", etcd_range{etcd_keys{options.cluster}.mark()}.text(),
                         maintenance_timeout);
   if (done)
-    done = line.post("kv/compaction",
-                     R"({"revision":")" + std::to_string(revision_in(*done)) +
-                         (physical ? R"(","physical":true})" : "\"}"),
+    done = line.post("KV/Compact",
+                     etcd_request{}
+                         .number(etcd_field::compaction_request::revision, revision_in(*done))
+                         .number(etcd_field::compaction_request::physical, physical)
+                         .bytes,
                      physical ? rewrite_timeout : maintenance_timeout);
   if (!done && !mentions(done.error(), "has been compacted"))
     warn_of_failure(options, "compact etcd", done.error());
 }
 
 result<void> defragment(etcd_connection& server) {
-  const auto status = server.post("maintenance/status", "{}", maintenance_timeout);
+  namespace field = etcd_field::status_response;
+  const auto status = server.post("Maintenance/Status", {}, maintenance_timeout);
   if (!status) return status.error();
   // A server answers no request while it defragments, so a gain below 5% is not worth it.
-  if (number_of(*status, "dbSizeInUse") > number_of(*status, "dbSize") / 20 * 19) return {};
-  if (auto done = server.post("maintenance/defragment", "{}", rewrite_timeout); !done)
+  if (status->number(field::db_size_in_use) > status->number(field::db_size) / 20 * 19) return {};
+  if (auto done = server.post("Maintenance/Defragment", {}, rewrite_timeout); !done)
     return done.error();
   return {};
 }
 
 /// etcd raises the alarm again if it is still full.
 result<void> clear_space_alarms(etcd_connection& line) {
-  const auto alarms = line.post("maintenance/alarm", R"({"action":"GET"})", maintenance_timeout);
+  namespace field = etcd_field::alarm_request;
+  const auto alarms = line.post("Maintenance/Alarm", {}, maintenance_timeout);
   if (!alarms) return alarms.error();
-  for (const boost::json::value& alarm : list_of(*alarms, "alarms")) {
-    const std::string body = R"({"action":"DEACTIVATE","alarm":"NOSPACE","memberID":")" +
-                             std::to_string(number_of(alarm, "memberID")) + "\"}";
-    if (auto done = line.post("maintenance/alarm", body, maintenance_timeout); !done)
+  for (const etcd_message& alarm : alarms->parts(etcd_field::alarm_response::alarms)) {
+    etcd_request clear;
+    clear.number(field::action, field::deactivate).number(field::alarm, field::no_space);
+    clear.number(field::member_id, alarm.number(etcd_field::alarm_response::member_id));
+    if (auto done = line.post("Maintenance/Alarm", clear.bytes, maintenance_timeout); !done)
       return done.error();
   }
   return {};

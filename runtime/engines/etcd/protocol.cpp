@@ -1,32 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/engines/etcd/protocol_private.hpp>
 
-#include <openssl/evp.h>
-
 #include <charconv>
 
 namespace coppice::store {
-
-namespace json = boost::json;
-
-std::string base64(std::string_view text) {
-  std::string out((text.size() + 2) / 3 * 4, '\0');
-  EVP_EncodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                  reinterpret_cast<const unsigned char*>(text.data()),
-                  static_cast<int>(text.size()));
-  return out;
-}
-
-std::string from_base64(std::string_view text) {
-  std::string out(text.size() / 4 * 3, '\0');
-  const int size = EVP_DecodeBlock(reinterpret_cast<unsigned char*>(out.data()),
-                                   reinterpret_cast<const unsigned char*>(text.data()),
-                                   static_cast<int>(text.size()));
-  std::size_t left = size < 0 ? 0 : static_cast<std::size_t>(size);
-  for (; left > 0 && text.ends_with('='); text.remove_suffix(1)) --left;
-  out.resize(left);
-  return out;
-}
 
 std::uint64_t from_decimal(std::string_view text) {
   std::uint64_t n = 0;
@@ -34,123 +11,112 @@ std::uint64_t from_decimal(std::string_view text) {
   return n;
 }
 
-namespace {
-
-std::string& next_element(std::string& list) { return list.empty() ? list : list += ','; }
-
-std::string key_fields(std::string_view key, std::string_view end = {}) {
-  std::string text = R"("key":")" + base64(key) + '"';
-  if (!end.empty()) text += R"(,"range_end":")" + base64(end) + '"';
-  return text;
+std::uint64_t revision_in(const etcd_message& response) {
+  return response.part(etcd_field::header).number(etcd_field::in_header::revision);
 }
 
-const json::value* find(const json::value& in, std::string_view name) {
-  const json::object* const object = in.if_object();
-  return object ? object->if_contains(name) : nullptr;
+std::string cluster_id_in(const etcd_message& response) {
+  return std::to_string(
+      response.part(etcd_field::header).number(etcd_field::in_header::cluster_id));
 }
 
-}  // namespace
-
-std::string_view text_of(const json::value& in, std::string_view name) {
-  const json::value* const found = find(in, name);
-  const json::string* const text = found ? found->if_string() : nullptr;
-  return text ? std::string_view{text->data(), text->size()} : std::string_view{};
-}
-std::uint64_t number_of(const json::value& in, std::string_view name) {
-  return from_decimal(text_of(in, name));
-}
-bool is_true(const json::value& in, std::string_view name) {
-  const json::value* const found = find(in, name);
-  return found && found->is_bool() && found->get_bool();
-}
-const json::array& list_of(const json::value& in, std::string_view name) {
-  static const json::array none;
-  const json::value* const found = find(in, name);
-  return found && found->is_array() ? found->get_array() : none;
-}
-const json::value& part_of(const json::value& in, std::string_view name) {
-  static const json::value none;
-  const json::value* const found = find(in, name);
-  return found ? *found : none;
+bool has_succeeded(const etcd_message& response) {
+  return response.flag(etcd_field::txn_response::succeeded);
 }
 
-std::uint64_t revision_in(const json::value& response) {
-  return number_of(part_of(response, "header"), "revision");
+std::vector<etcd_message> results_in(const etcd_message& response, etcd_message::field kind) {
+  std::vector<etcd_message> all = response.parts(etcd_field::txn_response::responses);
+  for (etcd_message& each : all) each = each.part(kind);
+  return all;
 }
 
-const json::value& range_in(const json::value& response, std::size_t index) {
-  static const json::value none;
-  const json::array& results = list_of(response, "responses");
-  return index < results.size() ? part_of(results[index], "response_range") : none;
+etcd_message range_in(const etcd_message& response, std::size_t index) {
+  const std::vector<etcd_message> all = results_in(response, etcd_field::operation::range);
+  return index < all.size() ? all[index] : etcd_message{};
 }
 
-etcd_entry entry_of(const json::value& key_value) {
-  return {from_base64(text_of(key_value, "key")), from_base64(text_of(key_value, "value")),
-          number_of(key_value, "mod_revision")};
+etcd_entry entry_of(const etcd_message& key_value) {
+  namespace field = etcd_field::key_value;
+  return {std::string{key_value.text(field::key)}, std::string{key_value.text(field::value)},
+          key_value.number(field::mod_revision)};
 }
 
-etcd_entry first_entry(const json::value& range) {
-  const json::array& all = list_of(range, "kvs");
+std::vector<etcd_entry> entries_in(const etcd_message& range) {
+  std::vector<etcd_entry> all;
+  for (const etcd_message& each : range.parts(etcd_field::range_response::kvs))
+    all.push_back(entry_of(each));
+  return all;
+}
+
+etcd_entry first_entry(const etcd_message& range) {
+  const std::vector<etcd_message> all = range.parts(etcd_field::range_response::kvs);
   return all.empty() ? etcd_entry{} : entry_of(all.front());
 }
 
-std::vector<etcd_entry> take_page(const json::value& range, etcd_pager& pager) {
-  std::vector<etcd_entry> page;
-  for (const json::value& key_value : list_of(range, "kvs")) page.push_back(entry_of(key_value));
-  if (page.empty() || !is_true(range, "more")) pager.on_last_page();
-  else pager.on_page(page.front().key, page.back().key, number_of(range, "count"));
+std::vector<etcd_entry> take_page(const etcd_message& range, etcd_pager& pager) {
+  std::vector<etcd_entry> page = entries_in(range);
+  if (page.empty() || !range.flag(etcd_field::range_response::more)) pager.on_last_page();
+  else
+    pager.on_page(page.front().key, page.back().key,
+                  range.number(etcd_field::range_response::count));
   return page;
 }
 
 std::string etcd_range::text() const {
-  std::string out = '{' + key_fields(key, end);
-  if (limit) out += R"(,"limit":")" + std::to_string(limit) + '"';
-  if (revision) out += R"(,"revision":")" + std::to_string(revision) + '"';
-  if (keys_only) out += R"(,"keys_only":true)";
-  if (count_only) out += R"(,"count_only":true)";
-  return out + '}';
+  namespace field = etcd_field::range_request;
+  etcd_request out;
+  out.text(field::key, key);
+  if (!end.empty()) out.text(field::range_end, end);
+  if (limit) out.number(field::limit, limit);
+  if (revision) out.number(field::revision, revision);
+  if (keys_only) out.number(field::keys_only, 1);
+  if (count_only) out.number(field::count_only, 1);
+  return std::move(out.bytes);
 }
 
 void transaction::compare(std::string_view key, std::uint64_t revision, std::string_view end) {
-  next_element(compares_) += R"({"target":"MOD",)" + key_fields(key, end) + R"(,"mod_revision":")" +
-                             std::to_string(revision) + "\"}";
+  namespace field = etcd_field::compare;
+  etcd_request test;
+  test.number(field::target, field::target_mod).text(field::key, key);
+  test.number(field::mod_revision, revision);
+  if (!end.empty()) test.text(field::range_end, end);
+  request_.text(etcd_field::txn_request::compare, test.bytes);
 }
 
 void transaction::guard(std::string_view key, std::string_view value) {
-  next_element(compares_) +=
-      R"({"target":"VALUE",)" + key_fields(key) + R"(,"value":")" + base64(value) + "\"}";
-  on_failure_ = R"({"request_range":{)" + key_fields(key) + "}}";
+  namespace field = etcd_field::compare;
+  etcd_request test;
+  test.number(field::target, field::target_value).text(field::key, key).text(field::value, value);
+  request_.text(etcd_field::txn_request::compare, test.bytes);
+  add(etcd_field::operation::range, etcd_range{std::string{key}}.text(),
+      etcd_field::txn_request::failure);
 }
 
 void transaction::guard_absent(std::string_view key) {
   compare(key, 0);
-  next_element(on_failure_) += R"({"request_range":{)" + key_fields(key) + "}}";
+  add(etcd_field::operation::range, etcd_range{std::string{key}}.text(),
+      etcd_field::txn_request::failure);
 }
 
 void transaction::put(std::string_view key, std::string_view value, std::uint64_t lease) {
-  std::string& to = next_element(operations_);
-  to += R"({"request_put":{)" + key_fields(key) + R"(,"value":")" + base64(value) + '"';
-  if (lease) to += R"(,"lease":")" + std::to_string(lease) + '"';
-  to += "}}";
+  namespace field = etcd_field::put_request;
+  etcd_request write;
+  write.text(field::key, key).text(field::value, value);
+  if (lease) write.number(field::lease, lease);
+  add(etcd_field::operation::put, write.bytes);
 }
 
 void transaction::drop(std::string_view key, std::string_view end) {
-  next_element(operations_) += R"({"request_delete_range":{)" + key_fields(key, end) + "}}";
+  add(etcd_field::operation::delete_range, etcd_range{std::string{key}, std::string{end}}.text());
 }
 
-void transaction::get(const etcd_range& range) {
-  next_element(operations_) += R"({"request_range":)" + range.text() + '}';
-}
+void transaction::get(const etcd_range& range) { add(etcd_field::operation::range, range.text()); }
 
-void transaction::add(const transaction& nested) {
-  next_element(operations_) += R"({"request_txn":)" + nested.text() + '}';
-}
+void transaction::add(const transaction& nested) { add(etcd_field::operation::txn, nested.text()); }
 
-std::string transaction::text() const {
-  std::string out = R"({"compare":[)" + compares_ + R"(],"success":[)" + operations_;
-  if (!on_failure_.empty()) out += R"(],"failure":[)" + on_failure_;
-  out += "]}";
-  return out;
+void transaction::add(etcd_message::field kind, std::string_view operation,
+                      etcd_message::field list) {
+  request_.text(list, etcd_request{}.text(kind, operation).bytes);
 }
 
 }  // namespace coppice::store

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include <coppice/runtime/engines/etcd/fields_private.hpp>
+#include <coppice/runtime/engines/etcd/message_private.hpp>
 #include <coppice/runtime/engines/etcd/pager_private.hpp>
-
-#include <boost/json/array.hpp>
-#include <boost/json/value.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -12,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-/// Requests and responses of etcd's JSON gateway.
+/// Requests and responses of etcd's key-value service.
 namespace coppice::store {
 
 // By default a server accepts 1.5 MiB in a request and 128 operations in a transaction. A nested
@@ -21,32 +20,29 @@ inline constexpr std::size_t etcd_bytes = 1'250'000, etcd_operations = 128;
 /// The size of an operation without its key and value.
 inline constexpr std::size_t etcd_operation_bytes = 64;
 
-std::string base64(std::string_view text);
-std::string from_base64(std::string_view text);
 /// 0 if `text` is not a number.
 std::uint64_t from_decimal(std::string_view text);
 
-// The gateway omits fields that are zero, false or empty, and sends numbers as strings.
-std::string_view text_of(const boost::json::value& in, std::string_view name);
-std::uint64_t number_of(const boost::json::value& in, std::string_view name);
-bool is_true(const boost::json::value& in, std::string_view name);
-const boost::json::array& list_of(const boost::json::value& in, std::string_view name);
-const boost::json::value& part_of(const boost::json::value& in, std::string_view name);
-
 /// etcd's revision when it produced a response.
-std::uint64_t revision_in(const boost::json::value& response);
+std::uint64_t revision_in(const etcd_message& response);
+std::string cluster_id_in(const etcd_message& response);
+/// Whether the comparisons of a transaction have held.
+bool has_succeeded(const etcd_message& response);
+/// The result of each operation of a transaction; empty if it is not of this `kind`.
+std::vector<etcd_message> results_in(const etcd_message& response, etcd_message::field kind);
 /// The result of the `index`th operation of a transaction, which was a `get`.
-const boost::json::value& range_in(const boost::json::value& response, std::size_t index = 0);
+etcd_message range_in(const etcd_message& response, std::size_t index = 0);
 
 struct etcd_entry {
   std::string key{}, value{};
   std::uint64_t revision = 0;  ///< of its last change; 0: the key does not exist
 };
-etcd_entry entry_of(const boost::json::value& key_value);
+etcd_entry entry_of(const etcd_message& key_value);
+std::vector<etcd_entry> entries_in(const etcd_message& range);
 /// The first entry in the result of a range request, or an empty one.
-etcd_entry first_entry(const boost::json::value& range);
+etcd_entry first_entry(const etcd_message& range);
 /// The entries in the result of the pager's current request. Advances the pager past them.
-std::vector<etcd_entry> take_page(const boost::json::value& range, etcd_pager& pager);
+std::vector<etcd_entry> take_page(const etcd_message& range, etcd_pager& pager);
 
 /// A request for one key, or for the keys from `key` to before `end`.
 struct etcd_range {
@@ -74,10 +70,13 @@ class transaction {
   void drop(std::string_view key, std::string_view end = {});
   void get(const etcd_range& range);
   void add(const transaction& nested);
-  std::string text() const;
+  const std::string& text() const noexcept { return request_.bytes; }
 
  private:
-  std::string compares_, operations_, on_failure_;
+  void add(etcd_message::field kind, std::string_view operation,
+           etcd_message::field list = etcd_field::txn_request::success);
+
+  etcd_request request_;
 };
 
 }  // namespace coppice::store

@@ -39,7 +39,7 @@ class etcd_writer : public snapshot_writer {
   result<void> delete_records();
   result<void> write_batch(std::span<const piece> rows);
   result<std::uint64_t> lease_for(const piece& row);
-  result<boost::json::value> post(const char* path, std::string_view body);
+  result<etcd_message> post(const char* path, std::string_view body);
   result<void> run_claimed(transaction t);
   error failure(errc code, const std::string& reason) const {
     return error{code, "etcd, prefix " + keys_.prefix() + ": " + reason};
@@ -67,7 +67,7 @@ result<void> etcd_writer::open(const std::optional<std::string>& expected) {
     take.compare(keys_.record(), 0, etcd_keys::end_of(keys_.record()));
   }
   take.put(keys_.mark(), claim_);
-  if (auto sent = post("kv/txn", take.text()); !sent) return sent.error();
+  if (auto sent = post("KV/Txn", take.text()); !sent) return sent.error();
   // The response does not tell: a repeated request fails its comparison if the first one succeeded.
   const auto after = client_.get(keys_.mark());
   if (!after) return after.error();
@@ -80,12 +80,13 @@ result<void> etcd_writer::require_empty() {
   const std::vector<std::string> allowed{keys_.mark(), keys_.number(), keys_.quota_check()};
   const etcd_range first{keys_.prefix(), etcd_keys::end_of(keys_.prefix()), allowed.size() + 1,
                          true};
-  const auto found = client_.post("kv/range", first.text());
+  const auto found = client_.post("KV/Range", first.text());
   if (!found) return found.error();
-  for (const boost::json::value& key_value : list_of(*found, "kvs"))
-    if (std::find(allowed.begin(), allowed.end(), entry_of(key_value).key) == allowed.end())
+  for (const etcd_entry& each : entries_in(*found))
+    if (!std::ranges::contains(allowed, each.key))
       return failure(errc::invalid,
-                     "it is not empty (" + std::to_string(number_of(*found, "count")) +
+                     "it is not empty (" +
+                         std::to_string(found->number(etcd_field::range_response::count)) +
                          " keys), and a restore needs an empty prefix. Nothing was changed. Stop "
                          "all nodes, save the current data with `coppice store backup`, delete it "
                          "with `etcdctl del --prefix " +
@@ -156,10 +157,10 @@ result<void> etcd_writer::write_batch(std::span<const piece> rows) {
 result<std::uint64_t> etcd_writer::lease_for(const piece& row) {
   if (!is_tombstone(row.key, row.value)) return std::uint64_t{0};
   if (std::chrono::steady_clock::now() < lease_until_) return lease_;
-  const auto granted = post("lease/grant", tombstone_lease_request);
+  const auto granted = post("Lease/LeaseGrant", tombstone_lease_request());
   if (!granted) return granted.error();
   lease_until_ = std::chrono::steady_clock::now() + tombstone_lease_reuse;
-  return lease_ = number_of(*granted, "ID");
+  return lease_ = granted->number(etcd_field::lease_grant::granted_id);
 }
 
 result<void> etcd_writer::commit(std::uint64_t last_number) {
@@ -185,7 +186,7 @@ result<void> etcd_writer::commit(std::uint64_t last_number) {
   return published;
 }
 
-result<boost::json::value> etcd_writer::post(const char* path, std::string_view body) {
+result<etcd_message> etcd_writer::post(const char* path, std::string_view body) {
   auto response = client_.post(path, body);
   if (response || response.error().code() != errc::limit) return response;
   return error{errc::limit,
@@ -194,9 +195,9 @@ result<boost::json::value> etcd_writer::post(const char* path, std::string_view 
 
 result<void> etcd_writer::run_claimed(transaction t) {
   t.guard(keys_.mark(), claim_);
-  const auto response = post("kv/txn", t.text());
+  const auto response = post("KV/Txn", t.text());
   if (!response) return response.error();
-  if (is_true(*response, "succeeded")) return {};
+  if (has_succeeded(*response)) return {};
   return failure(errc::failed, "another restore has taken it over, or it was deleted");
 }
 

@@ -30,10 +30,10 @@ etcd_scanner::cursor etcd_scanner::begin(const look& l) const {
           .done = l.most == 0 || l.from >= l.to};
 }
 
-void etcd_scanner::add_page(const look& l, cursor& scan, const boost::json::value& response,
-                            std::size_t index) {
-  if (scan.revision == 0) scan.revision = revision_in(response);
-  std::vector<etcd_entry> page = take_page(range_in(response, index), scan.pager);
+void etcd_scanner::add_page(const look& l, cursor& scan, const etcd_message& range,
+                            std::uint64_t revision) {
+  if (scan.revision == 0) scan.revision = revision;
+  std::vector<etcd_entry> page = take_page(range, scan.pager);
   if (scan.pager.zoom() > 0 || l.to == large_range_end_) {
     large_range_end_ = l.to;
     large_range_zoom_ = scan.pager.done() ? 0 : scan.pager.zoom();
@@ -56,7 +56,7 @@ result<std::vector<piece>> etcd_scanner::complete(const look& l, cursor scan) {
     transaction read;
     read.get(scan.request(l));
     const auto found = session_.run_repeatable(std::move(read));
-    if (found) add_page(l, scan, *found, 0);
+    if (found) add_page(l, scan, range_in(*found), revision_in(*found));
     else if (mentions(found.error(), "has been compacted") && ++restarts <= max_scan_restarts)
       scan = begin(l);
     else return found.error();

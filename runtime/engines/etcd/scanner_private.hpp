@@ -31,9 +31,9 @@ class etcd_scanner {
   };
 
   cursor begin(const look& l) const;
-  /// Takes the result of `cursor::request`, which is the `index`th operation in a transaction's
-  /// `response`. The caller may thus send the first request together with others.
-  void add_page(const look& l, cursor& scan, const boost::json::value& response, std::size_t index);
+  /// Takes the result of `cursor::request`, and etcd's revision at that time. The caller may thus
+  /// send the first request together with others.
+  void add_page(const look& l, cursor& scan, const etcd_message& range, std::uint64_t revision);
   /// Reads the remaining pages. Starts again if etcd is compacted past the scan's revision.
   result<std::vector<piece>> complete(const look& l, cursor scan);
 

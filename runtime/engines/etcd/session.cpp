@@ -24,29 +24,30 @@ result<void> etcd_session::open() {
   options_.timeout = std::max(options_.timeout, first_etcd_timeout);
   // Not a transaction: a server that is over its quota may refuse even one that only reads.
   const std::string read_mark = etcd_range{keys_.mark()}.text();
-  auto found = post("kv/range", read_mark, true);
+  auto found = post("KV/Range", read_mark, true);
   if (found && first_entry(*found).revision == 0 && options_.id.empty()) {
     if (options_.has_replicas) {  // the founding member alone would keep the only copy
-      const auto joined = post("cluster/member/list", "{}", true);
+      const auto joined = post("Cluster/MemberList", {}, true);
       if (!joined) return joined.error();
-      for (const auto& member : list_of(*joined, "members"))
-        if (const std::string name{text_of(member, "name")};
+      namespace field = etcd_field::member_list;
+      const std::vector<etcd_message> members = joined->parts(field::members);
+      for (const etcd_message& member : members)
+        if (const std::string name{member.text(field::name)};
             !name.empty() && !name.starts_with(options_.cluster + '/'))
           return error{errc::unreachable,
                        "the store member '" + name + "' belongs to another cluster than '" +
                            options_.cluster + "'; stop that cluster, or set `port` in [store]"};
       const auto has_started = [](const auto& member) {
-        return !text_of(member, "name").empty() && !is_true(member, "isLearner");
+        return !member.text(field::name).empty() && !member.flag(field::is_learner);
       };
-      if (std::ranges::count_if(list_of(*joined, "members"), has_started) <
-          std::ssize(servers_in(options_.url).all))
+      if (std::ranges::count_if(members, has_started) < std::ssize(servers_in(options_.url).all))
         return error{errc::unreachable, "the new store waits until all its members have joined"};
     }
     transaction create;
     create.compare(keys_.mark(), 0);
     create.put(keys_.mark(), encode_etcd_mark(new_etcd_mark()));
-    if (auto created = post("kv/txn", create.text(), true); !created) return created.error();
-    found = post("kv/range", read_mark, true);
+    if (auto created = post("KV/Txn", create.text(), true); !created) return created.error();
+    found = post("KV/Range", read_mark, true);
   }
   if (!found) return found.error();
   std::string stored = first_entry(*found).value;
@@ -54,7 +55,7 @@ result<void> etcd_session::open() {
   if (!mark) return mark.error();
   options_.id = mark->id;
   is_shard_ = mark->written_as == store_mark::shard_format;
-  const std::string_view servers = text_of(part_of(*found, "header"), "cluster_id");
+  const std::string servers = cluster_id_in(*found);
   // Servers that were restored from a copy of their directories keep their id.
   if ((!options_.servers_id.empty() && options_.servers_id != servers) ||
       revision_in(*found) < options_.revision)
@@ -66,8 +67,7 @@ result<void> etcd_session::open() {
   return {};
 }
 
-result<boost::json::value> etcd_session::post(const char* path, std::string_view body,
-                                              bool repeatable) {
+result<etcd_message> etcd_session::post(const char* path, std::string_view body, bool repeatable) {
   line_.stop = stop_;
   const bool is_open = !mark_.empty();
   const auto timeout = is_open ? options_.timeout : first_etcd_timeout;
@@ -83,20 +83,19 @@ result<boost::json::value> etcd_session::post(const char* path, std::string_view
   return response;
 }
 
-result<boost::json::value> etcd_session::run_guarded(transaction& t, bool repeatable) {
+result<etcd_message> etcd_session::run_guarded(transaction& t, bool repeatable) {
   // The guard's read also makes the transaction linearizable. etcd answers one that has only
   // comparisons from the local state of a server, which may be cut off from the majority.
   t.guard(keys_.mark(), mark_);
   if (is_shard_) t.guard_absent(keys_.hold());
-  auto response = post("kv/txn", t.text(), repeatable);
+  auto response = post("KV/Txn", t.text(), repeatable);
   const auto deadline = std::chrono::steady_clock::now() + snapshot_hold::max_duration;
-  while (is_shard_ && response && !is_true(*response, "succeeded") &&
+  while (is_shard_ && response && !has_succeeded(*response) &&
          first_entry(range_in(*response, 1)).revision != 0) {
     if (auto ended = await_end_of_hold(deadline); !ended) return ended.error();
-    response = post("kv/txn", t.text(), repeatable);
+    response = post("KV/Txn", t.text(), repeatable);
   }
-  if (!response || is_true(*response, "succeeded") ||
-      first_entry(range_in(*response)).value == mark_)
+  if (!response || has_succeeded(*response) || first_entry(range_in(*response)).value == mark_)
     return response;
   if (is_shard_)
     if (auto mark = check_etcd_mark(first_entry(range_in(*response)).value, options_); !mark)
@@ -112,17 +111,17 @@ result<void> etcd_session::await_end_of_hold(std::chrono::steady_clock::time_poi
   constexpr std::chrono::milliseconds poll_interval{10};
   while (std::chrono::steady_clock::now() < deadline) {
     std::this_thread::sleep_for(poll_interval);
-    const auto found = post("kv/range", etcd_range{keys_.hold()}.text(), true);
+    const auto found = post("KV/Range", etcd_range{keys_.hold()}.text(), true);
     if (!found) return found.error();
     if (first_entry(*found).revision == 0) return {};
   }
   transaction end;
   end.drop(keys_.hold());
-  if (auto ended = post("kv/txn", end.text(), true); !ended) return ended.error();
+  if (auto ended = post("KV/Txn", end.text(), true); !ended) return ended.error();
   return {};
 }
 
-result<boost::json::value> etcd_session::get(const etcd_range& range) {
+result<etcd_message> etcd_session::get(const etcd_range& range) {
   transaction read;
   read.get(range);
   const auto response = run_repeatable(std::move(read));
@@ -134,9 +133,9 @@ result<void> etcd_session::put_record(transaction& to, const std::string& key,
                                       const std::string& value) {
   const bool expires = is_tombstone(key, value);
   if (expires && std::chrono::steady_clock::now() >= lease_until_) {
-    const auto granted = post("lease/grant", tombstone_lease_request, true);
+    const auto granted = post("Lease/LeaseGrant", tombstone_lease_request(), true);
     if (!granted) return granted.error();
-    lease_ = number_of(*granted, "ID");
+    lease_ = granted->number(etcd_field::lease_grant::granted_id);
     lease_until_ = std::chrono::steady_clock::now() + tombstone_lease_reuse;
   }
   if (value.empty()) to.drop(keys_.record(key));

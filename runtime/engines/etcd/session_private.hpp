@@ -25,11 +25,11 @@ class etcd_session {
   const etcd_keys& keys() const noexcept { return keys_; }
 
   /// If etcd is full, makes room and returns `limit`; the transaction may have been applied.
-  result<boost::json::value> run(transaction t) { return run_guarded(t, false); }
+  result<etcd_message> run(transaction t) { return run_guarded(t, false); }
   /// Like `run`, but repeats the transaction after making room.
-  result<boost::json::value> run_repeatable(transaction t) { return run_guarded(t, true); }
+  result<etcd_message> run_repeatable(transaction t) { return run_guarded(t, true); }
   /// Returns the result of the range request.
-  result<boost::json::value> get(const etcd_range& range);
+  result<etcd_message> get(const etcd_range& range);
   /// Adds the write of a record to `to`: a deletion if `value` is empty, with a lease if it is a
   /// tombstone. `key` has no cluster prefix.
   result<void> put_record(transaction& to, const std::string& key, const std::string& value);
@@ -41,9 +41,9 @@ class etcd_session {
   void compact_if_due();
 
  private:
-  result<boost::json::value> run_guarded(transaction& t, bool repeatable);
+  result<etcd_message> run_guarded(transaction& t, bool repeatable);
   result<void> await_end_of_hold(std::chrono::steady_clock::time_point deadline);
-  result<boost::json::value> post(const char* path, std::string_view body, bool repeatable);
+  result<etcd_message> post(const char* path, std::string_view body, bool repeatable);
 
   server_options& options_;
   const std::stop_token& stop_;

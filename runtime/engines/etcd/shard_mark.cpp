@@ -34,10 +34,10 @@ result<void> relabel_etcd(server_options& to, const std::string& next) {
   else replace.guard(keys.mark(), encode_etcd_mark({store_mark::shard_format, to.id}));
   replace.put(keys.mark(), mark);
   etcd_client client{to};
-  const auto response = client.post("kv/txn", replace.text());
+  const auto response = client.post("KV/Txn", replace.text());
   if (!response) return response.error();
   // A repeated request fails its comparison if the first one has succeeded.
-  if (is_true(*response, "succeeded") || first_entry(range_in(*response)).value == mark) return {};
+  if (has_succeeded(*response) || first_entry(range_in(*response)).value == mark) return {};
   return changed_concurrently();
 }
 

@@ -3,8 +3,6 @@
 
 #include <coppice/runtime/engines/etcd/layout_private.hpp>
 
-#include <boost/json/parse.hpp>
-
 #include <utility>
 
 namespace coppice::store {
@@ -40,47 +38,35 @@ result<etcd_watch::batch> etcd_watch::take(std::chrono::milliseconds timeout) {
 
 void etcd_watch::run(const std::stop_token& stop, const std::string& prefix) {
   line_.stop = stop;
-  const std::string request = R"({"create_request":{"fragment":true,"key":")" + base64(prefix) +
-                              R"(","range_end":")" + base64(etcd_keys::end_of(prefix)) + "\"}}";
+  line_.max_response_bytes = max_watch_bytes;
+  namespace field = etcd_field::watch_request;
+  etcd_request create;
+  create.text(field::key, prefix).text(field::range_end, etcd_keys::end_of(prefix));
+  create.number(field::fragment, 1);
   const error ended =
-      line_.stream("watch", request, [this](std::string_view bytes) { return on_bytes(bytes); });
+      line_.stream("Watch/Watch", etcd_request{}.text(field::create, create.bytes).bytes,
+                   [this](const etcd_message& message) { return on_message(message); });
   fail(ended.why()->what);
 }
 
-/// The gateway sends one message per line.
-bool etcd_watch::on_bytes(std::string_view bytes) {
-  for (std::size_t end = bytes.find('\n'); end != std::string_view::npos; end = bytes.find('\n')) {
-    message_ += bytes.substr(0, end);
-    bytes.remove_prefix(end + 1);
-    if (!message_.empty() && !on_message(message_)) return false;
-    message_.clear();
-  }
-  message_ += bytes;
-  return message_.size() <= max_watch_bytes || fail("a message is too large");
-}
-
-bool etcd_watch::on_message(const std::string& text) {
-  boost::system::error_code malformed;
-  const boost::json::value message = boost::json::parse(text, malformed);
-  const boost::json::value& body = part_of(message, "result");
-  if (!body.is_object())
-    return fail("unexpected message: " +
-                std::string{text_of(part_of(message, "error"), "message")});
-  if (number_of(body, "compact_revision") != 0) return fail("it fell behind a compaction");
-  if (is_true(body, "canceled")) return fail(std::string{text_of(body, "cancel_reason")});
+bool etcd_watch::on_message(const etcd_message& message) {
+  namespace field = etcd_field::watch_response;
+  if (!message.is_well_formed()) return fail("a message is malformed");
+  if (message.number(field::compact_revision) != 0) return fail("it fell behind a compaction");
+  if (message.flag(field::canceled)) return fail(std::string{message.text(field::cancel_reason)});
 
   std::unique_lock lock{mutex_};
   if (!changed_.wait(lock, line_.stop, [this] { return pending_bytes_ < max_watch_bytes; }))
     return false;
   started_ = true;
-  for (const boost::json::value& e : list_of(body, "events")) {
-    const boost::json::value& key_value = part_of(e, "kv");
+  for (const etcd_message& e : message.parts(field::events)) {
+    const etcd_message key_value = e.part(etcd_field::event::kv);
     pending_.events.push_back({.entry = entry_of(key_value),
-                               .created = number_of(key_value, "version") == 1,
-                               .deleted = text_of(e, "type") == "DELETE"});
+                               .created = key_value.number(etcd_field::key_value::version) == 1,
+                               .deleted = e.flag(etcd_field::event::is_deletion)});
   }
-  pending_.partial = is_true(body, "fragment");
-  pending_bytes_ += text.size();
+  pending_.partial = message.flag(field::fragment);
+  pending_bytes_ += message.bytes().size();
   changed_.notify_all();
   return true;
 }

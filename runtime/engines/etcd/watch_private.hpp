@@ -36,13 +36,10 @@ class etcd_watch {
 
  private:
   void run(const std::stop_token& stop, const std::string& prefix);
-  bool on_bytes(std::string_view bytes);
-  bool on_message(const std::string& text);
+  bool on_message(const etcd_message& message);
   bool fail(const std::string& reason);
 
-  // Used only by the thread.
-  etcd_connection line_;
-  std::string message_;
+  etcd_connection line_;  ///< used only by the thread
 
   std::mutex mutex_;
   std::condition_variable_any changed_;
