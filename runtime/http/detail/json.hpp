@@ -213,8 +213,7 @@ Enum enum_from_bits(std::uint64_t bits) noexcept {
 template <class T>
 void read_json_enum_map(const json_value& from, T& into) {
   using key = typename T::key_type;
-  for (const std::string_view name : from.names()) {
-    const json_value item = from.member(name).value();
+  for (const json_value& item : from.members()) {
     const auto [at, is_new] = into.insert(typename T::value_type{
         enum_from_bits<key>(item.enumerator_in_name(checked_enum<key>::table)),
         typename T::mapped_type{}});
@@ -230,17 +229,18 @@ void read_json_collection(const json_value& from, T& into) {
   if constexpr (map_of_named_enums<T>)
     if (!from.is_array()) return read_json_enum_map(from, into);
   if constexpr (map_of_texts<T>) {
-    for (const std::string_view name : from.names())
-      detail::read_json(from.member(name).value(), into[std::string{name}]);
+    for (const json_value& item : from.members())
+      detail::read_json(item, into[std::string{item.name()}]);
   } else {
-    for (std::size_t i = 0, size = from.size(); i < size; ++i) {
+    json_value item = from.first_element();
+    for (std::size_t left = from.size(); left > 0; --left, item.advance()) {
       auto element = [] {
         if constexpr (!map_container<T>) return typename T::value_type{};
         else return std::pair<typename T::key_type, typename T::mapped_type>{};
       }();
-      detail::read_json(from.element(i), element);
+      detail::read_json(item, element);
       if constexpr (!keyed_container<T>) into.emplace_back(std::move(element));
-      else if (!into.insert(std::move(element)).second) from.element(i).reject("is a duplicate");
+      else if (!into.insert(std::move(element)).second) item.reject("is a duplicate");
     }
   }
 }
@@ -279,8 +279,9 @@ void read_json(const json_value& from, T& into) {
     with_fields(into, read_json_members{from, json_names<T>});
   } else if constexpr (kind == tuple || kind == array) {
     from.require_size(std::tuple_size_v<T>);
-    std::size_t next = 0;
-    std::apply([&](auto&... part) { (detail::read_json(from.element(next++), part), ...); }, into);
+    json_value item = from.first_element();
+    std::apply([&](auto&... part) { ((detail::read_json(item, part), item.advance()), ...); },
+               into);
   } else {
     read_json_collection(from, into);
   }

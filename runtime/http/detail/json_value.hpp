@@ -33,8 +33,8 @@ struct json_time {
 /// throw `json_mistake`. Numbers and booleans may also be written as strings, as in a query.
 class json_value {
  public:
-  /// `at` points to a `boost::json::value` in the document.
-  json_value(const json_document& in, const void* at) noexcept : document_(&in), value_(at) {}
+  json_value(const json_document& in, std::uint32_t token) noexcept
+      : document_(&in), token_(token) {}
 
   bool is_null() const noexcept;
   bool is_text() const noexcept;
@@ -56,10 +56,14 @@ class json_value {
   /// Of an array.
   std::size_t size() const;
   void require_size(std::size_t elements) const;
-  json_value element(std::size_t index) const;
+  /// It must not be read if the array is empty.
+  json_value first_element() const noexcept;
+  /// Turns an element into the next one, which must not be read after the last.
+  void advance() noexcept;
 
-  /// Of an object.
-  std::vector<std::string_view> names() const;
+  /// Of an object. Of several members with one name, only the last counts.
+  std::vector<json_value> members() const;
+  std::string_view name() const noexcept { return name_; }
   std::optional<json_value> member(std::string_view name) const;
   void allow_only(std::span<const std::string_view> known) const;
 
@@ -67,12 +71,15 @@ class json_value {
   [[noreturn]] void reject_member(std::string_view name, std::string what) const;
 
  private:
+  json_value child(std::uint32_t token, std::string_view name) const noexcept;
+  /// The number of the token after an object's members.
+  std::uint32_t end_of_object() const;
   std::string path() const;
   /// Of a number or a string; otherwise empty.
   std::string_view spelling() const;
 
   const json_document* document_;
-  const void* value_;
+  std::uint32_t token_;
   const json_value* parent_ = nullptr;
   std::string_view name_{};
   std::optional<std::size_t> index_{};

@@ -74,8 +74,7 @@ bool agrees_with_body(const detail::route& route, std::string_view name, std::st
   if (!in_body || (in_body->is_text() && in_body->text() == text)) return true;
   const std::vector<detail::json_member> inputs = route.inputs();
   const auto field = std::ranges::find(inputs, name, &detail::json_member::name);
-  detail::json_document other;
-  other.tree().emplace_string() = text;
+  const detail::json_document other{text};
   return field != inputs.end() && is_same_value(field->type(), *in_body, other.root());
 }
 
@@ -109,14 +108,13 @@ void reject_query_fields(const detail::route& route, const request& asked,
 
 void add_query_and_headers(const detail::route& route, const request& asked,
                            detail::json_document& body) {
-  boost::json::object& fields = body.tree().get_object();
   for (const auto& [name, value] : asked.query)
-    if (std::ranges::count(route.fields, name) > 0) fields[name] = value;
+    if (std::ranges::count(route.fields, name) > 0) body.set_member(name, value);
   const auto header = asked.headers.find("idempotency-key");
   // Clients add the header to any request, so it must not replace the key of the actor.
   if (header == asked.headers.end() || route.idempotency_key.empty() ||
       (std::ranges::count(route.key.names, route.idempotency_key) > 0 &&
-       fields.contains(route.idempotency_key)))
+       body.root().member(route.idempotency_key)))
     return;
   const std::string key = key_in_header(header->second);
   // An unset variable in a client must not turn deduplication off.
@@ -124,7 +122,7 @@ void add_query_and_headers(const detail::route& route, const request& asked,
     throw detail::json_mistake{
         std::string{route.idempotency_key},
         "comes from the header Idempotency-Key, which must have 1 to 256 bytes"};
-  fields[route.idempotency_key] = key;
+  body.set_member(route.idempotency_key, key);
 }
 
 std::unique_ptr<const detail::request_key> key_beside_event(const detail::route& route,

@@ -147,8 +147,7 @@ std::string why_no_states(const route& of) {
 }
 
 result<index_value> index_value_from_text(const std::string& text, const index_field& field) try {
-  json_document document;
-  document.tree().emplace_string() = text;
+  const json_document document{text};
   return index_value_in(document.root(), field);
 } catch (const json_mistake& mistake) {
   return error{errc::invalid,

@@ -5,121 +5,85 @@
 
 #include <algorithm>
 #include <charconv>
-#include <span>
+#include <functional>
 #include <string>
-#include <vector>
+#include <utility>
 
 #include <boost/json/basic_parser_impl.hpp>
 
 namespace coppice::detail {
 
-namespace {
-
-/// What the two handlers for `boost::json::basic_parser` have in common.
-struct json_handler {
+/// The handler for `boost::json::basic_parser`, which must get the whole input at once.
+class json_document::builder {
+ public:
   using text = boost::json::string_view;
   using failure = boost::system::error_code;
-  static constexpr std::size_t max_object_size = boost::json::object::max_size(),
-                               max_array_size = boost::json::array::max_size(),
-                               max_key_size = boost::json::string::max_size(),
-                               max_string_size = boost::json::string::max_size();
+  using kind = json_token::kind;
+  static constexpr std::size_t max_object_size = UINT32_MAX, max_array_size = UINT32_MAX,
+                               max_key_size = UINT32_MAX, max_string_size = UINT32_MAX;
+
+  explicit builder(json_document& into) : into_(into) {}
 
   static bool on_document_begin(failure&) { return true; }
   static bool on_document_end(failure&) { return true; }
-  static bool on_number_part(text, failure&) { return true; }
   static bool on_comment_part(text, failure&) { return true; }
   static bool on_comment(text, failure&) { return true; }
-};
-
-/// The first pass finds the size of each object and array, in the order in which they begin. A tree
-/// that had to grow, or was copied from a stack, would need several times its own memory.
-class json_size_counter : public json_handler {
- public:
-  std::span<const std::uint32_t> sizes() const noexcept { return sizes_; }
-
-  bool on_object_begin(failure&) { return begin(); }
-  bool on_array_begin(failure&) { return begin(); }
-  bool on_object_end(std::size_t size, failure&) { return end(size); }
-  bool on_array_end(std::size_t size, failure&) { return end(size); }
-  static bool on_key_part(text, std::size_t, failure&) { return true; }
-  static bool on_key(text, std::size_t, failure&) { return true; }
-  static bool on_string_part(text, std::size_t, failure&) { return true; }
-  static bool on_string(text, std::size_t, failure&) { return true; }
-  static bool on_bool(bool, failure&) { return true; }
-  static bool on_null(failure&) { return true; }
-  static bool on_int64(std::int64_t, text, failure&) { return true; }
-  static bool on_uint64(std::uint64_t, text, failure&) { return true; }
-  static bool on_double(double, text, failure&) { return true; }
-
- private:
-  bool begin() {
-    open_.push_back(sizes_.size());
-    sizes_.push_back(0);
-    return true;
-  }
-  bool end(std::size_t size) {
-    static_assert(max_array_size <= UINT32_MAX && max_object_size <= UINT32_MAX);
-    sizes_[open_.back()] = static_cast<std::uint32_t>(size);
-    open_.pop_back();
-    return true;
-  }
-
-  std::vector<std::uint32_t> sizes_;
-  std::vector<std::size_t> open_;  ///< positions in `sizes_`
-};
-
-/// The second pass builds the tree in place. Its parser must get the whole input at once, because a
-/// number is stored as its offset in the input.
-class json_tree_builder : public json_handler {
- public:
-  json_tree_builder(boost::json::value& root, std::string_view input,
-                    std::span<const std::uint32_t> sizes)
-      : root_(root), input_(input), next_size_(sizes.begin()) {}
-
-  bool on_object_begin(failure&) { return begin().emplace_object().reserve(*next_size_++), true; }
-  bool on_array_begin(failure&) { return begin().emplace_array().reserve(*next_size_++), true; }
-  bool on_object_end(std::size_t, failure&) { return open_.pop_back(), true; }
-  bool on_array_end(std::size_t, failure&) { return open_.pop_back(), true; }
-  bool on_key_part(text s, std::size_t, failure&) { return key_.append(s.data(), s.size()), true; }
-  bool on_key(text s, std::size_t size, failure& e) { return on_key_part(s, size, e); }
+  static bool on_number_part(text, failure&) { return true; }
+  bool on_object_begin(failure&) { return open(kind::object); }
+  bool on_array_begin(failure&) { return open(kind::array); }
+  bool on_object_end(std::size_t size, failure&) { return close(size); }
+  bool on_array_end(std::size_t size, failure&) { return close(size); }
+  bool on_key_part(text s, std::size_t size, failure& e) { return on_string_part(s, size, e); }
+  bool on_key(text s, std::size_t size, failure& e) { return on_string(s, size, e); }
   bool on_string_part(text s, std::size_t, failure&) {
-    return parts_.append(s.data(), s.size()), true;
-  }
-  bool on_string(text s, std::size_t size, failure&) {
-    boost::json::string& whole = add().emplace_string();
-    whole.reserve(size);
-    whole.append(parts_).append(s);
-    parts_.clear();
+    into_.copies_.append(s.data(), s.size());
     return true;
   }
-  bool on_bool(bool x, failure&) { return add() = x, true; }
-  bool on_null(failure&) { return add().emplace_null(), true; }
-  bool on_int64(std::int64_t, text s, failure&) { return on_number(s); }
-  bool on_uint64(std::uint64_t, text s, failure&) { return on_number(s); }
-  bool on_double(double, text s, failure&) { return on_number(s); }
+  /// The parser decodes escapes into a buffer of its own.
+  bool on_string(text s, std::size_t size, failure& e) {
+    const std::string_view input = into_.input_;
+    if (s.size() == size && std::less_equal{}(input.data(), s.data()) &&
+        std::less{}(s.data(), input.data() + input.size()))
+      return refer_to(kind::text, s);
+    on_string_part(s, size, e);
+    return add({kind::text, true, narrow(size), narrow(into_.copies_.size() - size)});
+  }
+  bool on_bool(bool x, failure&) { return add({x ? kind::yes : kind::no}); }
+  bool on_null(failure&) { return add({kind::null}); }
+  bool on_int64(std::int64_t, text s, failure&) { return refer_to(kind::number, s); }
+  bool on_uint64(std::uint64_t, text s, failure&) { return refer_to(kind::number, s); }
+  bool on_double(double, text s, failure&) { return refer_to(kind::number, s); }
 
  private:
-  /// The place of the next value. A repeated name gets the place of its earlier value.
-  boost::json::value& add() {
-    if (open_.empty()) return root_;
-    if (boost::json::array* const array = open_.back()->if_array())
-      return array->emplace_back(nullptr);
-    boost::json::value& member = open_.back()->get_object()[key_];
-    key_.clear();
-    return member;
+  static std::uint32_t narrow(std::size_t x) noexcept { return static_cast<std::uint32_t>(x); }
+
+  bool add(json_token x) {
+    into_.tokens_.push_back(x);
+    return true;
   }
-  boost::json::value& begin() { return *open_.emplace_back(&add()); }
-  bool on_number(text s) {
-    add().emplace_uint64() = static_cast<std::uint64_t>(s.data() - input_.data());
+  bool refer_to(kind what, text s) {
+    return add({what, false, narrow(s.size()),
+                static_cast<std::uint32_t>(s.data() - into_.input_.data())});
+  }
+  /// Until a token is closed, its `at` is the number of the one around it.
+  bool open(kind what) {
+    return add({what, false, 0, std::exchange(innermost_, narrow(into_.tokens_.size()))});
+  }
+  bool close(std::size_t size) {
+    json_token& closed = into_.tokens_[innermost_];
+    innermost_ = std::exchange(closed.at, narrow(into_.tokens_.size()));
+    closed.size = narrow(size);
     return true;
   }
 
-  boost::json::value& root_;
-  std::string_view input_;
-  std::span<const std::uint32_t>::iterator next_size_;
-  std::vector<boost::json::value*> open_;
-  std::string key_, parts_;
+  json_document& into_;
+  std::uint32_t innermost_ = 0;
 };
+
+namespace {
+
+/// Offsets have 32 bits, and `set_member` needs some of them.
+constexpr std::size_t max_json_bytes = std::size_t{3} << 30;
 
 std::string_view without_byte_order_mark(std::string_view text) noexcept {
   constexpr std::string_view mark = "\xef\xbb\xbf";
@@ -150,16 +114,26 @@ bool assign_number(std::string_view text, boost::json::value& to) {
   return true;
 }
 
-void convert_numbers(const json_document& from, boost::json::value& x) {
-  if (boost::json::array* const array = x.if_array()) {
-    for (boost::json::value& element : *array) convert_numbers(from, element);
-  } else if (boost::json::object* const object = x.if_object()) {
-    for (auto& member : *object) convert_numbers(from, member.value());
-  } else if (x.is_number()) {
-    const std::string_view text = from.number(x);
-    if (!assign_number<std::int64_t>(text, x) && !assign_number<std::uint64_t>(text, x) &&
-        !assign_number<double>(text, x))
-      x = text;
+void copy_tokens(const json_document& from, std::uint32_t number, boost::json::value& to) {
+  using kind = json_token::kind;
+  const json_token& x = from.token(number);
+  if (x.is == kind::array) {
+    to.emplace_array();
+    for (std::uint32_t at = number + 1; at < x.at; at = from.after(at))
+      copy_tokens(from, at, to.get_array().emplace_back(nullptr));
+  } else if (x.is == kind::object) {
+    to.emplace_object();
+    for (std::uint32_t at = number + 1; at < x.at; at = from.after(at + 1))
+      copy_tokens(from, at + 1, to.get_object()[from.text_of(at)]);
+  } else if (x.is == kind::null) {
+    to.emplace_null();
+  } else if (x.is == kind::yes || x.is == kind::no) {
+    to = x.is == kind::yes;
+  } else if (const std::string_view text = from.text_of(number);
+             x.is == kind::text ||
+             !(assign_number<std::int64_t>(text, to) || assign_number<std::uint64_t>(text, to) ||
+               assign_number<double>(text, to))) {
+    to = text;
   }
 }
 
@@ -167,19 +141,35 @@ void convert_numbers(const json_document& from, boost::json::value& x) {
 
 boost::json::value parse_json_exactly(std::string_view text) {
   json_document parsed;
-  if (!parsed.parse(text, json_document::depth_limit)) return nullptr;
-  boost::json::value copy(parsed.tree(), boost::json::storage_ptr{});
-  convert_numbers(parsed, copy);
-  return copy;
+  boost::json::value tree;
+  if (parsed.parse(text, json_document::depth_limit)) copy_tokens(parsed, 0, tree);
+  return tree;
+}
+
+json_document::json_document() {
+  constexpr std::size_t usual_tokens = 32;
+  tokens_.reserve(usual_tokens);
+  tokens_.push_back({.is = json_token::kind::object, .at = 1});
+}
+
+json_document::json_document(std::string_view value) { add_copy(value); }
+
+void json_document::add_copy(std::string_view text) {
+  tokens_.push_back({json_token::kind::text, true, static_cast<std::uint32_t>(text.size()),
+                     static_cast<std::uint32_t>(copies_.size())});
+  copies_ += text;
+}
+
+/// Of the members with one name, the last one counts.
+void json_document::set_member(std::string_view name, std::string_view value) {
+  add_copy(name);
+  add_copy(value);
+  ++tokens_.front().size;
+  tokens_.front().at += 2;
 }
 
 bool json_document::is_blank(std::string_view text) noexcept {
   return without_byte_order_mark(text).find_first_not_of(" \t\r\n") == std::string_view::npos;
-}
-
-std::string_view json_document::number(const boost::json::value& in_tree) const {
-  const std::string_view rest = text_.substr(in_tree.as_uint64());
-  return rest.substr(0, rest.find_first_not_of("0123456789+-.eE"));
 }
 
 result<void> json_document::parse(std::string_view text, std::uint32_t max_depth) {
@@ -187,16 +177,13 @@ result<void> json_document::parse(std::string_view text, std::uint32_t max_depth
   text = without_byte_order_mark(text);
   boost::json::parse_options limits;
   limits.max_depth = max_depth;
-  boost::json::basic_parser<json_size_counter> counter{limits};
+  if (text.size() > max_json_bytes) return error{errc::invalid, "it has more than 3 GiB"};
+  input_ = text;
+  tokens_.clear();
+  boost::json::basic_parser<builder> parser{limits, *this};
   boost::system::error_code failure;
-  const std::size_t end = counter.write_some(false, text.data(), text.size(), failure);
+  const std::size_t end = parser.write_some(false, text.data(), text.size(), failure);
   if (!failure && end < text.size()) failure = boost::json::error::extra_data;
-  if (!failure) {
-    text_ = text;
-    boost::json::basic_parser<json_tree_builder> builder{limits, tree_, text,
-                                                         counter.handler().sizes()};
-    builder.write_some(false, text.data(), text.size(), failure);
-  }
   if (!failure) return {};
   if (failure == boost::json::error::too_deep)
     return error{errc::limit, position_in_json(text, end)};

@@ -10,15 +10,11 @@
 #include <cmath>
 #include <limits>
 
-#include <boost/json.hpp>
-
 namespace coppice::detail {
 
 namespace {
 
-const boost::json::value& parsed(const void* value) noexcept {
-  return *static_cast<const boost::json::value*>(value);
-}
+using token_kind = json_token::kind;
 
 /// A number's exact value: its sign, and `digits` times ten to the power of `exponent`.
 struct decimal_number {
@@ -124,21 +120,22 @@ Real real_in(const json_value& place, std::string_view text) {
   place.reject(std::move(range));
 }
 
-const boost::json::object& object_in(const json_value& place, const boost::json::value& value) {
-  if (!value.is_object()) place.reject("must be an object");
-  return value.get_object();
-}
-
 }  // namespace
 
-bool json_value::is_null() const noexcept { return parsed(value_).is_null(); }
-bool json_value::is_text() const noexcept { return parsed(value_).is_string(); }
-bool json_value::is_array() const noexcept { return parsed(value_).is_array(); }
+bool json_value::is_null() const noexcept {
+  return document_->token(token_).is == token_kind::null;
+}
+bool json_value::is_text() const noexcept {
+  return document_->token(token_).is == token_kind::text;
+}
+bool json_value::is_array() const noexcept {
+  return document_->token(token_).is == token_kind::array;
+}
 
 bool json_value::boolean() const {
-  const boost::json::value& value = parsed(value_);
-  if (value.is_bool()) return value.get_bool();
-  const std::string_view word = value.is_string() ? text() : "";
+  const token_kind is = document_->token(token_).is;
+  if (is == token_kind::yes || is == token_kind::no) return is == token_kind::yes;
+  const std::string_view word = is_text() ? text() : "";
   if (word != "true" && word != "false") reject("must be true or false");
   return word == "true";
 }
@@ -155,25 +152,25 @@ void json_value::read_real(float& into) const { into = real_in<float>(*this, spe
 void json_value::read_real(double& into) const { into = real_in<double>(*this, spelling()); }
 
 std::string_view json_value::spelling() const {
-  if (parsed(value_).is_number()) return document_->number(parsed(value_));
-  return is_text() ? text() : std::string_view{};
+  const token_kind is = document_->token(token_).is;
+  return is == token_kind::number || is == token_kind::text ? document_->text_of(token_) : "";
 }
 
 std::string_view json_value::text() const {
-  const boost::json::string* const text = parsed(value_).if_string();
-  if (!text) reject("must be a string");
-  return {text->data(), text->size()};
+  if (!is_text()) reject("must be a string");
+  return document_->text_of(token_);
 }
 
 json_time json_value::time() const {
-  const auto time = parsed(value_).is_string() ? parse_rfc3339(text()) : std::nullopt;
+  const auto time = is_text() ? parse_rfc3339(text()) : std::nullopt;
   if (!time) reject("must be an RFC 3339 time, such as \"2030-01-31T12:00:00Z\"");
   if (!has_rfc3339_year(*time)) reject("must be a time in the years 0 to 9999, also in UTC");
   return *time;
 }
 
 std::uint64_t json_value::enumerator(const enum_table& of) const {
-  if (of.max == 1 && parsed(value_).is_bool()) return boolean() ? 1 : 0;
+  const token_kind is = document_->token(token_).is;
+  if (of.max == 1 && (is == token_kind::yes || is == token_kind::no)) return boolean() ? 1 : 0;
   return enumerator_in(*this, spelling(), of, "must be");
 }
 
@@ -182,42 +179,69 @@ std::uint64_t json_value::enumerator_in_name(const enum_table& of) const {
 }
 
 std::size_t json_value::size() const {
-  if (!parsed(value_).is_array()) reject("must be an array");
-  return parsed(value_).get_array().size();
+  if (!is_array()) reject("must be an array");
+  return document_->token(token_).size;
 }
 
 void json_value::require_size(std::size_t elements) const {
   if (size() != elements) reject("must have " + std::to_string(elements) + " elements");
 }
 
-json_value json_value::element(std::size_t index) const {
-  json_value child{*document_, &parsed(value_).at(index)};
-  child.parent_ = this;
-  child.index_ = index;
-  return child;
+json_value json_value::child(std::uint32_t token, std::string_view name) const noexcept {
+  json_value made{*document_, token};
+  made.parent_ = this;
+  made.name_ = name;
+  return made;
 }
 
-std::vector<std::string_view> json_value::names() const {
-  std::vector<std::string_view> all;
-  for (const auto& each : object_in(*this, parsed(value_)))
-    all.emplace_back(each.key().data(), each.key().size());
+json_value json_value::first_element() const noexcept {
+  json_value first = child(token_ + 1, {});
+  first.index_ = 0;
+  return first;
+}
+
+void json_value::advance() noexcept {
+  token_ = document_->after(token_);
+  index_ = index_.value_or(0) + 1;
+}
+
+std::uint32_t json_value::end_of_object() const {
+  const json_token& own = document_->token(token_);
+  if (own.is != token_kind::object) reject("must be an object");
+  return own.at;
+}
+
+std::vector<json_value> json_value::members() const {
+  std::vector<std::uint32_t> names;
+  for (std::uint32_t at = token_ + 1, end = end_of_object(); at < end;
+       at = document_->after(at + 1))
+    names.push_back(at);
+  const auto name_at = [this](std::uint32_t at) { return document_->text_of(at); };
+  std::ranges::reverse(names);
+  std::ranges::stable_sort(names, {}, name_at);
+  names.erase(std::ranges::unique(names, {}, name_at).begin(), names.end());
+  std::ranges::sort(names);
+  std::vector<json_value> all;
+  all.reserve(names.size());
+  for (const std::uint32_t at : names) all.push_back(child(at + 1, name_at(at)));
   return all;
 }
 
 std::optional<json_value> json_value::member(std::string_view name) const {
-  const boost::json::value* const found = object_in(*this, parsed(value_)).if_contains(name);
-  if (!found) return std::nullopt;
-  json_value child{*document_, found};
-  child.parent_ = this;
-  child.name_ = name;
-  return child;
+  std::uint32_t found = 0;
+  for (std::uint32_t at = token_ + 1, end = end_of_object(); at < end;
+       at = document_->after(at + 1))
+    if (document_->text_of(at) == name) found = at + 1;
+  if (found == 0) return std::nullopt;
+  return child(found, name);
 }
 
 void json_value::allow_only(std::span<const std::string_view> known) const {
-  for (const auto& each : object_in(*this, parsed(value_))) {
-    if (document_->ignores_unknown_fields) return;
-    const std::string_view name{each.key().data(), each.key().size()};
-    if (std::find(known.begin(), known.end(), name) != known.end()) continue;
+  const std::uint32_t end = end_of_object();
+  if (document_->ignores_unknown_fields) return;
+  for (std::uint32_t at = token_ + 1; at < end; at = document_->after(at + 1)) {
+    const std::string_view name = document_->text_of(at);
+    if (std::ranges::contains(known, name)) continue;
     std::string fields;
     for (const std::string_view field : known) fields.append(fields.empty() ? "" : ", ") += field;
     reject_member(name, "is unknown; " + (known.empty() ? "there are no fields" : "use " + fields));
@@ -234,10 +258,7 @@ std::string json_value::path() const {
 void json_value::reject(std::string what) const { throw json_mistake{path(), std::move(what)}; }
 
 void json_value::reject_member(std::string_view name, std::string what) const {
-  json_value child{*document_, nullptr};
-  child.parent_ = this;
-  child.name_ = name;
-  child.reject(std::move(what));
+  child(token_, name).reject(std::move(what));
 }
 
 }  // namespace coppice::detail

@@ -32,7 +32,7 @@ void forward_input(const detail::route& to, detail::cell& asker, const route_inp
   detail::json_document input;
   input.ignores_unknown_fields = to.ignore_unknown_fields;
   const result<void> parsed = input.parse(from.body, from.max_depth);
-  if (!parsed || !input.tree().is_object()) {
+  if (!parsed || !input.is_object()) {
     const bool is_too_deep = !parsed && parsed.error().code() == errc::limit;
     return call.respond(problem(
         {400,
@@ -49,9 +49,8 @@ void forward_input(const detail::route& to, detail::cell& asker, const route_inp
       add_query_and_headers(to, *from.asked, input);
       call.key = key_beside_event(to, *from.asked);
     }
-    boost::json::object& fields = input.tree().get_object();
     for (const auto& [name, value] : from.bound)
-      if (std::ranges::count(to.fields, name) > 0) fields[name] = value;
+      if (std::ranges::count(to.fields, name) > 0) input.set_member(name, value);
     to.forward(to, asker, input.root(), call);
   } catch (const detail::json_mistake& wrong) {
     call.reject(wrong, to.fields);
@@ -62,7 +61,7 @@ std::vector<std::string> bound_key_parts(const detail::route_key& key,
                                          const detail::bound_fields& bound) {
   if (key.names.empty()) return {};
   detail::json_document input;
-  for (const auto& [name, value] : bound) input.tree().get_object()[name] = value;
+  for (const auto& [name, value] : bound) input.set_member(name, value);
   const detail::json_value fields = input.root();
   detail::check_key_sizes(key, {}, fields);
   std::vector<std::string> all = key.parts_in(key, fields), selected;
