@@ -85,4 +85,8 @@ add_executable(bench_aged_service EXCLUDE_FROM_ALL aged/service.cpp)
 target_link_libraries(bench_aged_service PRIVATE coppice_runtime)
 add_dependencies(bench_aged_service coppice_command)
 
+add_executable(bench_production_service EXCLUDE_FROM_ALL production/service.cpp)
+target_link_libraries(bench_production_service PRIVATE coppice_runtime)
+add_dependencies(bench_production_service coppice_command)
+
 add_subdirectory(savina)

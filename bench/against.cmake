@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: BSD-3-Clause
-# The option `--against` and `./dev bench aged` include this file in the build of another commit.
+# The benchmarks include this file in the build of another commit.
 # It adds this commit's services, so that both builds run the same workload.
 set(bench_sources ${CMAKE_CURRENT_LIST_DIR})
 function(add_bench_services)
@@ -9,6 +9,8 @@ function(add_bench_services)
   target_link_libraries(against_network_service PRIVATE coppice_runtime)
   add_executable(against_aged_service EXCLUDE_FROM_ALL ${bench_sources}/aged/service.cpp)
   target_link_libraries(against_aged_service PRIVATE coppice_runtime)
+  add_executable(against_production_service EXCLUDE_FROM_ALL ${bench_sources}/production/service.cpp)
+  target_link_libraries(against_production_service PRIVATE coppice_runtime)
 
   set(savina ${bench_sources}/savina)
   add_executable(against_savina EXCLUDE_FROM_ALL ${savina}/coppice_main.cpp

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from aged_stores import DAY, Keys
 from cluster import eventually, require
-from deployment import BATCH, CONNECTIONS, Deployment
+from deployment import BATCH, Deployment
 
 ENTRIES_PER_APPEND = 100  # as in service.cpp
 
@@ -114,21 +114,18 @@ def backlog(service: Deployment, messages: int) -> Job:
 
 
 class Turnover:
-    """Counts the keys that requests add and that the sweep deletes, from now on."""
+    """Watches the sweep of the keys that requests add from now on."""
 
     def __init__(self, service: Deployment) -> None:
         self.service = service
         self.end = f"x/{int(time.time() + DAY) * 1000:012x}"  # the prepared keys expire later
-        self.stored = service.size("x/", self.end)[0]
+        self.oldest = service.first_row("x/", self.end)
         self.increments = service.increments()
 
     def finish(self) -> tuple[float, str]:
-        """Returns deleted divided by added, and a description."""
+        """Returns for how many seconds the oldest row has been expired, and a description."""
         oldest = self.service.first_row("x/", self.end)
         overdue = max(0, time.time() - int(oldest[0][2:14], 16) / 1000) if oldest else 0
-        stored = self.service.size("x/", self.end)[0]
+        require(oldest != self.oldest, "no keys deleted during the measurement")
         added = self.service.increments() - self.increments
-        deleted = self.stored + added - stored
-        require(deleted > CONNECTIONS, "no keys deleted during the measurement")
-        return deleted / added, (f"{added:,} keys added, {deleted:,} deleted; the oldest is "
-                                 f"{overdue:.1f} s overdue")
+        return overdue, f"{added:,} keys added; the oldest row is {overdue:.1f} s overdue"

@@ -2,14 +2,13 @@
 """A service on a store that has been in use for a long time; see bench/aged/README.md."""
 import argparse
 import contextlib
-import os
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
 from aged_stores import FileStore, PostgresqlStore, Store
 from cluster import run_scenarios
+from releases import build_commit
 from rows import Rows
 
 RELEASE = "e50c3cf91"  # 0.5
@@ -17,26 +16,6 @@ STORES = ("file", "postgresql")
 ROWS = ("expiry", "release", "pgbench", "keys", "overdue", "journals", "erased", "backlog",
         "tombstones", "index", "together", "level", "appends", "new")
 SIZING_ROWS = ("sizes", "rising")
-
-
-def build_release() -> Path:
-    """Shares its work tree with `coppice_bench --against`."""
-    def step(*command: str | Path) -> None:
-        ran = subprocess.run(command, text=True, capture_output=True, check=False)
-        if ran.returncode != 0:
-            sys.exit(f"{ran.stdout[-4000:]}{ran.stderr}Cannot build release 0.5. The rows other "
-                     "than `release` and `new` do not need it.")
-
-    root = Path(__file__).resolve().parents[2]
-    tree = (root / "build/against" / RELEASE).resolve()
-    print(f"Building release 0.5 in {tree}; later runs reuse it")
-    if not (tree / "CMakeLists.txt").exists():
-        step("git", "-C", root, "worktree", "add", "--force", "--detach", tree, RELEASE)
-    step("cmake", "-S", tree, "--preset", "release",
-         f"-DCMAKE_PROJECT_coppice_INCLUDE={root}/bench/against.cmake")
-    step("cmake", "--build", tree / "build/release", "--target", "against_aged_service",
-         "--parallel", str(len(os.sched_getaffinity(0))))
-    return tree / "build/release/against_aged_service"
 
 
 def parse_options() -> argparse.Namespace:
@@ -70,7 +49,7 @@ def parse_options() -> argparse.Namespace:
 def main() -> int:
     options = parse_options()
     if not options.release and {"release", "new"} & set(options.rows):
-        options.release = build_release()
+        options.release = build_commit(RELEASE, "against_aged_service") / "against_aged_service"
     code, verdicts = 0, []
     for name in options.stores:
         with contextlib.ExitStack() as stack:

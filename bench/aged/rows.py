@@ -12,6 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
+import msgpack  # type: ignore[import]
+
 import appends
 import jobs
 import pgbench
@@ -68,8 +70,12 @@ class Rows:
             self.store.create("aged")
             with self.serve("aged") as service:
                 service.saturate(1, "/plain")
-                service.entry.call("GET", "/keyed")
-                values = [service.first_row(f"{root}/", f"{root}0")[1] for root in "ix"]
+                service.saturate(5)  # until an actor writes a block of replies
+                block = msgpack.unpackb(service.first_row("i/", "i0")[1], raw=True)
+                values = [block[0][2], service.first_row("x/", "x0")[1]]
+            self.store.create("aged")
+            with self.serve("aged") as service:
+                service.saturate(1, "/plain")
                 # Without this stamp, each start would scan the store for its catalog.
                 eventually(lambda: require(service.first_row("k/%epoch/catalog", "k/%epoch/d"),
                                            "the catalog is not scanned"))
@@ -125,9 +131,9 @@ class Rows:
             service.saturate(self.period)
             turnover = jobs.Turnover(service)
             rate = service.saturate(2 * self.period)
-            ratio, text = turnover.finish()
+            overdue, text = turnover.finish()
         show("while keys expire", rate, text)
-        self.judge("expiry: keys deleted / added", ratio, least=1)
+        self.judge("expiry: seconds overdue at the end", overdue, most=2)
         return rate
 
     def judge_latency(self, job: str, latency: Latency, work: str) -> None:
@@ -140,9 +146,9 @@ class Rows:
 
     def expiry(self) -> None:
         capacity = self.baseline.capacity
-        self.judge("expiry: median / without expiry", self.expiring.median / capacity, least=0.5)
+        self.judge("expiry: median / without expiry", self.expiring.median / capacity, least=0.85)
         # The median alone would hide a sweep that works in bursts.
-        self.judge("expiry: mean / without expiry", self.expiring.mean / capacity, least=0.5)
+        self.judge("expiry: mean / without expiry", self.expiring.mean / capacity, least=0.85)
         self.judge("expiry: worst second / without expiry", min(self.expiring.rates) / capacity)
 
     def release(self) -> None:
