@@ -116,7 +116,7 @@ clock::time_point batcher::arrival_time() {
 
 void batcher::on(const work_now&) {
   in_mailbox_.keep_newest(cell_->depth());
-  if (const auto left = group_commit_.time_to_pause(clock::now());
+  if (const auto left = group_commit_.time_to_pause(changes_.size() + looks_.size(), clock::now());
       left > 0s && all_ && all_->has_costly_commits()) {
     std::this_thread::sleep_for(left);  // it has its own thread, and timers count milliseconds
     return send(self(), work_now{});

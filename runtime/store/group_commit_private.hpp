@@ -28,7 +28,11 @@ class group_commit {
     // Some callers do not return, or share their next change with another caller.
     const std::size_t callers = changes + waiting;
     expected_ = waits ? callers - callers / 16 : 0;
-    has_late_callers_ = !waits && callers >= min_callers_for_pause;
+    const bool pauses = !waits && callers >= min_callers_for_pause;
+    most_callers_ = pauses ? callers - callers / 5 : 0;
+    pause_ = std::min<clock::duration>(
+        {2 * (ended - began), static_cast<clock::rep>(callers) * pause_per_caller, longest_pause});
+    pause_deadline_ = ended + pause_;
     deadline_ = ended + std::min((ended - began) / 2, longest_wait);
     half_of_callers_ = callers / 2;
     fill_deadline_ = ended + std::min(2 * (ended - began), longest_wait);
@@ -48,18 +52,21 @@ class group_commit {
                                                               : clock::duration::zero();
   }
 
-  /// Where each transaction costs much processor time: how long to sleep before the
-  /// next one, so that it includes some of the callers that are too slow to wait for.
-  clock::duration time_to_pause(clock::time_point now) const noexcept {
-    return has_late_callers_ && now < deadline_ ? deadline_ - now : clock::duration::zero();
+  /// Where each transaction costs much processor time: how long to sleep before asking again, so
+  /// that the next one includes most of the callers that are too slow to wait for.
+  clock::duration time_to_pause(std::size_t requests, clock::time_point now) const noexcept {
+    constexpr int steps = 8;
+    if (requests >= most_callers_ || now >= pause_deadline_) return clock::duration::zero();
+    return std::min(pause_deadline_ - now, pause_ / steps);
   }
 
  private:
   static constexpr std::size_t min_callers_for_pause = 4;
+  static constexpr std::chrono::microseconds pause_per_caller{250}, longest_pause{8'000};
 
-  bool has_late_callers_ = false;
-  std::size_t expected_ = 0, half_of_callers_ = 0;
-  clock::time_point deadline_{}, fill_deadline_{};
+  std::size_t expected_ = 0, half_of_callers_ = 0, most_callers_ = 0;
+  clock::duration pause_{};
+  clock::time_point deadline_{}, fill_deadline_{}, pause_deadline_{};
   unsigned failures_ = 0;  ///< consecutive waits after which callers were still missing
   unsigned since_wait_ = 0;  ///< transactions
 };

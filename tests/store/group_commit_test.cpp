@@ -51,13 +51,25 @@ TEST_CASE("transactions stop waiting for callers that come late, until a probe s
 TEST_CASE("a pause replaces the waits that keep failing, unless callers are few") {
   group_commit rule;
   for (unsigned i = 0; i <= group_commit::max_failures; ++i) {
-    CHECK(rule.time_to_pause(began + 400us) == 0s);
+    CHECK(rule.time_to_pause(1, began + 400us) == 0s);
     rule.on_commit(6, 4, began, began + 400us);
   }
-  CHECK(rule.time_to_pause(began + 450us) == 150us);
-  CHECK(rule.time_to_pause(began + 600us) == 0s);
+  CHECK(rule.time_to_pause(7, began + 450us) == 100us);
+  CHECK(rule.time_to_pause(8, began + 450us) == 0s);
+  CHECK(rule.time_to_pause(7, began + 1'150us) == 50us);
+  CHECK(rule.time_to_pause(7, began + 1'200us) == 0s);
   rule.on_commit(2, 1, began, began + 400us);
-  CHECK(rule.time_to_pause(began + 450us) == 0s);
+  CHECK(rule.time_to_pause(1, began + 450us) == 0s);
+}
+
+TEST_CASE("a pause is short if callers are few, however long a transaction takes") {
+  for (const auto& [callers, longest] : {std::pair{4U, 1ms}, {20U, 5ms}, {1'000U, 8ms}}) {
+    group_commit rule;
+    for (unsigned i = 0; i <= group_commit::max_failures; ++i)
+      rule.on_commit(callers / 2, callers / 2, began, began + 1s);
+    CHECK(rule.time_to_pause(1, began + 1s + longest - 1us) == 1us);
+    CHECK(rule.time_to_pause(1, began + 1s + longest) == 0s);
+  }
 }
 
 TEST_CASE("a transaction waits for half of the callers, for twice the previous one's duration") {

@@ -40,6 +40,7 @@ class etcd : public database {
   const std::string& id() const noexcept override { return options_.id; }
   result<std::vector<written>> write(std::span<const change> all) override;
   std::size_t max_changes_per_write(std::span<const change> all) const override;
+  bool has_costly_commits() const noexcept override { return true; }
   result<record> read(const look& l) override;
   result<std::vector<record>> read_together(std::span<const look> all) override;
   result<std::uint64_t> take_number() override;

@@ -244,6 +244,15 @@ inline constexpr statement update_all{R"(
   RETURNING r.key, r.version)",
                                       "update_all"};
 
+/// A faster `write_all` for a batch of version checks.
+inline constexpr statement check_all{R"(
+  SELECT a.key, 1::int8 FROM (SELECT unnest($3::bytea[]) AS key, unnest($4::int8[]) AS seen) a
+    LEFT JOIN coppice_records r ON r.key = a.key
+  WHERE coalesce(r.version, 0) = a.seen
+    AND EXISTS (SELECT FROM coppice_stores
+      WHERE cluster = convert_from($1::bytea, 'UTF8') AND id = $2::bytea))",
+                                     "check_all"};
+
 inline constexpr statement read_records{R"(
   SELECT a.n, r.version, r.value FROM unnest($1::bytea[]) WITH ORDINALITY AS a(key, n)
     JOIN coppice_records r ON r.key = a.key)",

@@ -30,7 +30,12 @@ write_batch::write_batch(const cluster_scope& cluster, std::span<const change> a
     last_rows.add(int4(static_cast<std::uint32_t>(extra.size())));
     only_updates = only_updates && c->seen != 0 && !c->value.empty() && !c->confirms;
   }
-  for (array* each : {&keys, &seen, &values}) arrays_.push_back(std::move(*each));
+  for (array* each : {&keys, &seen}) arrays_.push_back(std::move(*each));
+  if (std::ranges::all_of(all, &change::confirms)) {
+    statement_ = &check_all;
+    return;
+  }
+  arrays_.push_back(std::move(values));
   if (only_updates && extra.empty()) return;
 
   array row_keys{element::bytea, extra.size()}, row_values = row_keys;
