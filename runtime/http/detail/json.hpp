@@ -181,13 +181,18 @@ struct read_json_members {
 
   template <class... Fs>
   void operator()(Fs&... each) const {
-    from.allow_only(names);
+    std::array<std::uint32_t, sizeof...(Fs)> tokens{};
+    from.find_members(names, tokens);
     [[maybe_unused]] std::size_t next = 0;
-    (read(names[next++], each), ...);
+    ((read(names[next], tokens[next], each), ++next), ...);
   }
   template <class Field>
   void read(std::string_view name, Field& field) const {
-    if (const auto given = from.member(name)) detail::read_json(*given, field);
+    read(name, from.token_of(name), field);
+  }
+  template <class Field>
+  void read(std::string_view name, std::uint32_t token, Field& field) const {
+    if (token != 0) detail::read_json(from.child(token, name), field);
     else if (!may_omit(name) && !has_json_default(field)) from.reject_member(name, "is missing");
   }
   bool may_omit(std::string_view name) const noexcept;

@@ -65,13 +65,24 @@ class json_value {
   std::vector<json_value> members() const;
   std::string_view name() const noexcept { return name_; }
   std::optional<json_value> member(std::string_view name) const;
-  void allow_only(std::span<const std::string_view> known) const;
+  /// 0: there is no such member.
+  std::uint32_t token_of(std::string_view name) const;
+  /// Sets the token of each of the `known` members, or leaves it 0. Rejects any other member,
+  /// unless the document ignores unknown fields.
+  void find_members(std::span<const std::string_view> known, std::span<std::uint32_t> tokens) const;
+  void allow_only(std::span<const std::string_view> known) const { find_members(known, {}); }
+  json_value child(std::uint32_t token, std::string_view name) const noexcept {
+    return {*this, token, name};
+  }
 
   [[noreturn]] void reject(std::string what) const;
   [[noreturn]] void reject_member(std::string_view name, std::string what) const;
 
  private:
-  json_value child(std::uint32_t token, std::string_view name) const noexcept;
+  static constexpr std::uint32_t no_index = UINT32_MAX;
+
+  json_value(const json_value& parent, std::uint32_t token, std::string_view name) noexcept
+      : document_(parent.document_), token_(token), parent_(&parent), name_(name) {}
   /// The number of the token after an object's members.
   std::uint32_t end_of_object() const;
   std::string path() const;
@@ -79,10 +90,9 @@ class json_value {
   std::string_view spelling() const;
 
   const json_document* document_;
-  std::uint32_t token_;
+  std::uint32_t token_, index_ = no_index;
   const json_value* parent_ = nullptr;
   std::string_view name_{};
-  std::optional<std::size_t> index_{};
 };
 
 /// Invalid UTF-8 becomes U+FFFD.

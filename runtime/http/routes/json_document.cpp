@@ -46,10 +46,10 @@ class json_document::builder {
         std::less{}(s.data(), input.data() + input.size()))
       return refer_to(kind::text, s);
     on_string_part(s, size, e);
-    return add({kind::text, true, narrow(size), narrow(into_.copies_.size() - size)});
+    return add(kind::text, true, narrow(size), narrow(into_.copies_.size() - size));
   }
-  bool on_bool(bool x, failure&) { return add({x ? kind::yes : kind::no}); }
-  bool on_null(failure&) { return add({kind::null}); }
+  bool on_bool(bool x, failure&) { return add(x ? kind::yes : kind::no); }
+  bool on_null(failure&) { return add(kind::null); }
   bool on_int64(std::int64_t, text s, failure&) { return refer_to(kind::number, s); }
   bool on_uint64(std::uint64_t, text s, failure&) { return refer_to(kind::number, s); }
   bool on_double(double, text s, failure&) { return refer_to(kind::number, s); }
@@ -57,17 +57,17 @@ class json_document::builder {
  private:
   static std::uint32_t narrow(std::size_t x) noexcept { return static_cast<std::uint32_t>(x); }
 
-  bool add(json_token x) {
-    into_.tokens_.push_back(x);
+  bool add(kind what, bool is_copied = false, std::uint32_t size = 0, std::uint32_t at = 0) {
+    into_.tokens_.emplace_back(what, is_copied, size, at);
     return true;
   }
   bool refer_to(kind what, text s) {
-    return add({what, false, narrow(s.size()),
-                static_cast<std::uint32_t>(s.data() - into_.input_.data())});
+    return add(what, false, narrow(s.size()),
+               static_cast<std::uint32_t>(s.data() - into_.input_.data()));
   }
   /// Until a token is closed, its `at` is the number of the one around it.
   bool open(kind what) {
-    return add({what, false, 0, std::exchange(innermost_, narrow(into_.tokens_.size()))});
+    return add(what, false, 0, std::exchange(innermost_, narrow(into_.tokens_.size())));
   }
   bool close(std::size_t size) {
     json_token& closed = into_.tokens_[innermost_];
@@ -180,6 +180,7 @@ result<void> json_document::parse(std::string_view text, std::uint32_t max_depth
   if (text.size() > max_json_bytes) return error{errc::invalid, "it has more than 3 GiB"};
   input_ = text;
   tokens_.clear();
+  tokens_.reserve(text.size() / sizeof(json_token));
   boost::json::basic_parser<builder> parser{limits, *this};
   boost::system::error_code failure;
   const std::size_t end = parser.write_some(false, text.data(), text.size(), failure);

@@ -187,13 +187,6 @@ void json_value::require_size(std::size_t elements) const {
   if (size() != elements) reject("must have " + std::to_string(elements) + " elements");
 }
 
-json_value json_value::child(std::uint32_t token, std::string_view name) const noexcept {
-  json_value made{*document_, token};
-  made.parent_ = this;
-  made.name_ = name;
-  return made;
-}
-
 json_value json_value::first_element() const noexcept {
   json_value first = child(token_ + 1, {});
   first.index_ = 0;
@@ -202,7 +195,7 @@ json_value json_value::first_element() const noexcept {
 
 void json_value::advance() noexcept {
   token_ = document_->after(token_);
-  index_ = index_.value_or(0) + 1;
+  ++index_;
 }
 
 std::uint32_t json_value::end_of_object() const {
@@ -227,21 +220,34 @@ std::vector<json_value> json_value::members() const {
   return all;
 }
 
-std::optional<json_value> json_value::member(std::string_view name) const {
+std::uint32_t json_value::token_of(std::string_view name) const {
   std::uint32_t found = 0;
   for (std::uint32_t at = token_ + 1, end = end_of_object(); at < end;
        at = document_->after(at + 1))
     if (document_->text_of(at) == name) found = at + 1;
+  return found;
+}
+
+std::optional<json_value> json_value::member(std::string_view name) const {
+  const std::uint32_t found = token_of(name);
   if (found == 0) return std::nullopt;
   return child(found, name);
 }
 
-void json_value::allow_only(std::span<const std::string_view> known) const {
-  const std::uint32_t end = end_of_object();
-  if (document_->ignores_unknown_fields) return;
-  for (std::uint32_t at = token_ + 1; at < end; at = document_->after(at + 1)) {
+void json_value::find_members(std::span<const std::string_view> known,
+                              std::span<std::uint32_t> tokens) const {
+  std::size_t next = 0;  // most senders keep the order of the fields
+  for (std::uint32_t at = token_ + 1, end = end_of_object(); at < end;
+       at = document_->after(at + 1)) {
     const std::string_view name = document_->text_of(at);
-    if (std::ranges::contains(known, name)) continue;
+    if (next >= known.size() || known[next] != name)
+      next = static_cast<std::size_t>(std::ranges::find(known, name) - known.begin());
+    if (next < known.size()) {
+      if (!tokens.empty()) tokens[next] = at + 1;
+      ++next;
+      continue;
+    }
+    if (document_->ignores_unknown_fields) continue;
     std::string fields;
     for (const std::string_view field : known) fields.append(fields.empty() ? "" : ", ") += field;
     reject_member(name, "is unknown; " + (known.empty() ? "there are no fields" : "use " + fields));
@@ -251,7 +257,7 @@ void json_value::allow_only(std::span<const std::string_view> known) const {
 std::string json_value::path() const {
   if (!parent_) return {};
   const std::string above = parent_->path();
-  if (index_) return above + '[' + std::to_string(*index_) + ']';
+  if (index_ != no_index) return above + '[' + std::to_string(index_) + ']';
   return above + (above.empty() ? "" : ".") + clipped(name_, 64);
 }
 
