@@ -109,7 +109,8 @@ batch(single lease single)
 
 batch(outbox backlog calendar deferral deliver fairness idempotency record reminder runs topic
       reminder_verdict waiting forwarder changed_build changed_key migration activity
-      activity_worker store_monitor adoption_notes numbering shard_outage failed_turn derived_key)
+      activity_worker store_monitor adoption_notes numbering shard_outage failed_turn derived_key
+      reply_storage)
 
 batch(collections format index journal pending_rows shards sweep table write_marks expiry)
 

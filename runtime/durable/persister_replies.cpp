@@ -9,6 +9,7 @@
 #include <coppice/runtime/durable/key_lookahead_private.hpp>
 #include <coppice/runtime/durable/reply_table_private.hpp>
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -66,7 +67,11 @@ void persister::stage_replies() {
 void persister::add_replies_to_commit() {
   const bool may_stay = writes_state() && record_bytes_ <= max_record_bytes_with_replies &&
                         identifies_commits();  // see `reread_record`
-  for (store::piece& row : stored_replies().before_commit(moment_of(*this), may_stay))
+  reply_table::moment now = moment_of(*this);
+  if (std::ranges::any_of(dedup_.replies.all,
+                          [now](const reply_entry& x) { return now.has_expired(x.expiry); }))
+    now.oldest_deletable = oldest_deletable(here_.home());
+  for (store::piece& row : stored_replies().before_commit(now, may_stay))
     rows_.add_to_commit(std::move(row));
 }
 

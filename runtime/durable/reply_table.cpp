@@ -46,6 +46,10 @@ reply_table::reply_table(std::string_view record, recent_replies& recent)
 std::optional<store::look> reply_table::survey(moment now) {
   if (has_single_rows_ && now.has_expired(survey_again_at_) && cursor_.empty())
     is_surveyed_ = has_single_rows_ = false;
+  if (dropped_until_ != 0 && !now.has_expired(dropped_until_)) {  // the clock may have been wrong
+    dropped_until_ = 0;
+    forget_survey();
+  }
   if (is_surveyed_) return std::nullopt;
   // Once it is known that there are single rows, only the blocks matter.
   const std::string range = has_single_rows_ ? prefix_ + std::string{block_mark} : prefix_;
@@ -89,8 +93,8 @@ void reply_table::drop_expired_blocks(moment now) {
   std::vector<block> kept;
   std::string hashes;
   for (std::size_t i = 0; i < blocks_.size(); ++i)
-    if (!has_expired(blocks_[i]))
-      kept.push_back({blocks_[i].expiry, hashes.append(hashes_of(i)).size()});
+    if (has_expired(blocks_[i])) dropped_until_ = std::max(dropped_until_, blocks_[i].expiry);
+    else kept.push_back({blocks_[i].expiry, hashes.append(hashes_of(i)).size()});
   blocks_ = std::move(kept);
   hashes_ = std::move(hashes);
 }
@@ -166,7 +170,9 @@ std::vector<store::piece> reply_table::stage_turn(moment now) {
 
 std::vector<store::piece> reply_table::before_commit(moment now, bool may_stay) {
   std::vector<store::piece> rows;
-  std::erase_if(recent_.all, [now](const reply_entry& x) { return now.has_expired(x.expiry); });
+  std::erase_if(recent_.all, [now](const reply_entry& x) {
+    return now.has_expired(x.expiry) && x.expiry >= now.oldest_deletable;
+  });
   if (!recent_.all.empty() && (!may_stay || recent_bytes() > max_recent_bytes)) move_out(now, rows);
   // The sweeper could not write the record of a busy actor.
   if (!may_stay || (recent_.all.empty() && now.has_expired(recent_.expiry))) recent_ = {};

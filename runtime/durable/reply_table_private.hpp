@@ -32,6 +32,7 @@ class reply_table {
   struct moment {
     std::int64_t wall = 0;  ///< in milliseconds since 1970
     bool may_expire = true;  ///< the clock is trusted
+    std::int64_t oldest_deletable = 0;  ///< see `clock_rules`; only for `before_commit`
 
     bool has_expired(std::int64_t expiry) const noexcept { return may_expire && expiry <= wall; }
   };
@@ -88,6 +89,7 @@ class reply_table {
   std::vector<reply_entry> turn_;
   std::vector<block> blocks_;
   std::string hashes_;  ///< of all blocks
+  std::int64_t dropped_until_ = 0;  ///< the latest expiry of a block that is no longer among them
   bool is_surveyed_ = false, has_single_rows_ = false;
   std::string cursor_;  ///< of an unfinished survey
   std::int64_t survey_again_at_ = 0;  ///< if there are single rows

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
+#include "stored_replies.hpp"
+
 #include <coppice/actors/metrics.hpp>
 #include <coppice/actors/testing/probe.hpp>
 #include <coppice/runtime/queue/admin.hpp>
@@ -201,6 +203,7 @@ struct site {
         std::count_if(all.begin(), all.end(),
                       [prefix](const auto& row) { return row.first.starts_with(prefix); }));
   }
+  std::size_t replies() { return replies_in::count(store.records()); }
   std::size_t logged(std::string_view part) const {
     const texts all = run.logged();
     return static_cast<std::size_t>(std::count_if(

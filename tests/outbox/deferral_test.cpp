@@ -287,7 +287,7 @@ TEST_CASE("a deferred event outlives its key, and its row expires") {
   s.queue("postponed", site::verb::resume);
   CHECK(s.payments() == 2);
   s.run.advance(25h);
-  CHECK(s.rows("i/") == 0);
+  CHECK(s.replies() == 0);
 }
 
 TEST_CASE(
@@ -326,6 +326,8 @@ TEST_CASE("a second run of a handler repeats the timer of the first") {
 TEST_CASE("an event without a tag runs if its key's row lists it") {
   till_site s{{}};
   REQUIRE(s.run.ask(s.tills, payment{"a", "r"}));
+  replies_in::use_single_rows(s.store.records());
+  s.crash_and_start();
   const auto [key, stored] = *s.store.records().all().lower_bound("i/");
   detail::idempotency_record row;
   REQUIRE(detail::read_value(stored.value, row));

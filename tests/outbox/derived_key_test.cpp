@@ -323,14 +323,14 @@ TEST_CASE("a queued order succeeds once its account is filled, and a read stores
   REQUIRE(s.run.ask(s.queue, place{}));
   s.run.advance(2s);
   CHECK(s.runs == 0);
-  CHECK(s.rows("i/") == 0);
+  CHECK(s.replies() == 0);
   REQUIRE(s.run.ask(s.purses, charge{.cents = -20}));
   s.run.advance(1min);
   CHECK(s.runs == 1);
   CHECK(s.cents() == 15);
-  CHECK(s.rows("i/") == 1);
+  CHECK(s.replies() == 1);
   s.run.advance(25h);
-  CHECK(s.rows("i/") + s.rows("x/") == 0);
+  CHECK(s.replies() + s.rows("x/") == 0);
 }
 
 TEST_CASE("a repeat with another time fails, and its error shows what was applied") {
@@ -339,7 +339,7 @@ TEST_CASE("a repeat with another time fails, and its error shows what was applie
   s.what = [&](order& self) { return charge_with_time(&self, &s, &refusal); };
   s.enqueue();
   CHECK(s.cents() == 90);
-  CHECK(s.rows("i/") == 1);
+  CHECK(s.replies() == 1);
   REQUIRE(refusal);
   CHECK(is_changed_repeat(*refusal));
   CAPTURE(refusal->message());

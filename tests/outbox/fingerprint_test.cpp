@@ -97,6 +97,7 @@ struct taxi_site : site {
     return run.ask(taxis, event);
   }
   std::string only_row() {
+    replies_in::use_single_rows(store.records());
     REQUIRE(rows("i/") == 1);
     return store.records().all().lower_bound("i/")->second.value;
   }

@@ -150,18 +150,19 @@ TEST_CASE("a handler's refusal is stored, but a transient error or a crash is no
   CHECK(s.buy("unknown", "unknown").error().why()->what == "there is no such item");
 }
 
-TEST_CASE("keys expire, their rows are deleted, and the record does not grow") {
+TEST_CASE("keys expire, their rows are deleted, and the record stays small") {
   shop_site s{1h};
   REQUIRE(s.buy("first"));
-  const std::size_t size = s.store.records().all().at("s/shops/corner").value.size();
-  for (const std::string& request : numbered(1'200)) REQUIRE(s.buy(request));
-  CHECK(s.store.records().all().at("s/shops/corner").value.size() <= size + 4);
+  for (const std::string& request : numbered(1'200)) {
+    REQUIRE(s.buy(request));
+    REQUIRE(s.store.records().all().at("s/shops/corner").value.size() < 1'500);
+  }
   s.run.advance(50min);
   CHECK(s.buy("first").value().number == 1);
   s.run.advance(10min);
   CHECK(s.buy("first", "coffee").value().number == 1'202);
   s.run.advance(10min);
-  CHECK(s.rows("i/") == 1);
+  CHECK(s.replies() == 1);
   CHECK(s.rows("x") == 1);
   CHECK(s.buy("first", "coffee").value().number == 1'202);
 }
@@ -172,18 +173,20 @@ TEST_CASE("a key with a short time to live is deleted within seconds of its expi
     s.run.advance(1min);
     REQUIRE(s.buy("a"));
     s.run.advance(9s);
-    CHECK(s.rows("i/") == 1);
+    CHECK(s.replies() == 1);
     s.run.advance(3s);
-    CHECK(s.rows("i/") == 0);
+    CHECK(s.replies() == 0);
   }
 }
 
 TEST_CASE("while the wall clock is suspect, the newest use of a key counts whatever its age") {
   shop_site s{10s};
   REQUIRE(s.buy("a"));
+  replies_in::use_single_rows(s.store.records());
+  s.crash_and_start();
   s.run.advance(10'100ms);
   REQUIRE(s.buy("a").value().number == 2);
-  REQUIRE(s.rows("i/") == 2);
+  REQUIRE(s.replies() == 2);
   s.run.wall_time(s.run.wall_time() + 2h);
   CHECK(s.buy("a").value().number == 2);
 }

@@ -109,7 +109,7 @@ TEST_CASE("messages, reminders, subscriptions and keys of an earlier build are r
   CHECK(s.seen_by("bob") == texts{"applied", "adopted", "in a row"});
   CHECK(s.seen_by("cy") == texts{"published", "later"});
   CHECK(s.seen_by("dee") == texts{"daily", "daily"});
-  CHECK(s.rows("i/") + s.rows("x/") == 0);
+  CHECK(s.replies() + s.rows("x/") == 0);
 }
 
 TEST_CASE("failure kinds keep the numbers under which they are stored and sent") {

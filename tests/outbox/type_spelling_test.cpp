@@ -66,6 +66,8 @@ struct till_site : bank::site {
     more = [this](children& top) { tills = top.keyed<till>("tills", &runs); };
     start();
     REQUIRE(run.ask(tills, request));
+    replies_in::use_single_rows(store.records());
+    crash_and_start();
     const auto [key, stored] = *store.records().all().lower_bound("i/");
     detail::idempotency_record row;
     REQUIRE(detail::read_value(stored.value, row));

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Wall clocks that differ or jump: what the nodes report, what they keep, and singletons' terms.
+#include "../outbox/stored_replies.hpp"
+
 #include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>
 #include <coppice/runtime/durable/background_work_private.hpp>
@@ -146,10 +148,6 @@ bool has_clock_warning(const std::vector<std::string>& log, const std::string& t
   });
 }
 
-std::size_t stored_replies(testing::memory_store& store) {
-  return store.records().read({{}, 1'000, "i/", "i0"}).rows.size();
-}
-
 /// Starts a deployment whose clocks are all wrong by the same time, and returns its term.
 std::uint64_t term_of(testing::memory_store& store, std::size_t nodes, milliseconds wrong_by,
                       const std::string& id = "nightly") {
@@ -174,7 +172,7 @@ TEST_CASE("a node whose clock jumps ahead is reported, and deletes no idempotenc
   bank.jump(2, 2h);
   bank.run.advance(301s);
 
-  CHECK(stored_replies(store) == 9);
+  CHECK(replies_in::count(store.records()) == 9);
   CHECK(bank.suspects() == "001");
   CHECK(has_clock_warning(bank.log, "clock of node gamma has jumped 7200 s forward"));
   CHECK(has_clock_warning(bank.log, "clock of node alpha is 7200 s behind that of node gamma"));
@@ -230,11 +228,11 @@ TEST_CASE("a node without peers keeps idempotency keys for an hour after its clo
   bank.run.advance(300'999ms);  // the next sweep begins before the next periodic check
   bank.jump(2h);
   bank.run.advance(55min);
-  CHECK(stored_replies(store) == 1);
+  CHECK(replies_in::count(store.records()) == 1);
   CHECK(has_clock_warning(bank.run.logged(), "clock of this node has jumped 7200 s forward"));
   CHECK(metrics::value(bank.run.system(), "coppice_clock_jumps_total") == 1);
   bank.run.advance(11min);
-  CHECK(stored_replies(store) == 0);
+  CHECK(replies_in::count(store.records()) == 0);
 }
 
 TEST_CASE("terms rise as a cluster grows, shrinks and renames its singleton, whatever the clocks") {

@@ -105,6 +105,7 @@ class deletion_checker::review {
       if (!value.empty() && key.starts_with("q/") && key_parts{key, 5}[3] == "n")
         on_adoption_note(value);
       if (old.empty()) continue;
+      if (key.starts_with("s/")) review_replies(key, old, value);
       if (value.empty()) note(key, why_deleted(string{key}, old));
       else if (key.starts_with("q/") && key_parts{key, 5}[3] == "e" && value != old)
         note(key, why_block_shrinks({key, 5}, old, value));
@@ -236,10 +237,42 @@ class deletion_checker::review {
     return nullptr;
   }
 
+  /// A reply leaves a record only after its expiry, or for a row of the same change.
+  void review_replies(string_view record, string_view old, string_view value) {
+    if (!old.starts_with('\4')) return;
+    const string rows = "i/" + string{record.substr(2)} + '/';
+    std::set<string> kept;
+    const auto row_of = [&rows](const packed_value& x) {
+      return rows + string{x[0].text} + to_hex(x[1].number).substr(4);
+    };
+    const packed_record was{old}, is{value};
+    for (const packed_value& reply : is.replies[2].items) kept.insert(row_of(reply));
+    for (const auto& [key, row] : final_) {
+      if (!row.empty()) kept.emplace(key);
+      if (key.starts_with(rows + "%-b"))
+        for (const packed_value& reply : packed_value::of(row).items) kept.insert(row_of(reply));
+    }
+    for (const packed_value& reply : was.replies[2].items)
+      if (!kept.contains(row_of(reply)))
+        note(row_of(reply), has_passed(reply[1].number) ? "expired idempotency key" : nullptr);
+  }
+
+  /// `x/<time>/<group>/<actor>/%-r<listed at>`. A record with replies must stay listed.
+  const char* why_listed_record(const key_parts& at) const {
+    const std::size_t name = at[2].rfind("/%-r");
+    const packed_record record{after("s/" + at[2].substr(0, name))};
+    const bool is_listed_again = std::ranges::any_of(final_, [&at](const auto& row) {
+      return !row.second.empty() && row.first.ends_with(at[2]);
+    });
+    const bool is_needed = record.replies[0].number == from_hex(at[2].substr(name + 4));
+    return !is_needed || is_listed_again ? "expired idempotency key" : nullptr;
+  }
+
   /// `i/.../<expiry>` or `x/<expiry>/...`
   const char* why_idempotency_row(const key_parts& at) const {
     const string expiry = at[0] == "x" ? at[1] : at.whole.substr(at.whole.rfind('/') + 1);
     if (!has_passed(from_hex(expiry))) return nullptr;
+    if (at[0] == "x" && !at.whole.ends_with('/')) return why_listed_record(at);
     const bool leaves_reply = at[0] == "x" && !after("i/" + at[2] + expiry).empty();
     return leaves_reply ? nullptr : "expired idempotency key";
   }

@@ -64,6 +64,10 @@ struct packed_value {
 /// A durable actor's record, or a row of a journal or table; see docs/internals/groups.md.
 struct packed_record {
   explicit packed_record(std::string_view bytes) {
+    if (bytes.starts_with('\4')) {
+      bytes.remove_prefix(1);
+      replies = packed_value::take(bytes);
+    }
     if (packed_value::take(bytes).number > 1) entries = packed_value::take(bytes);
     has_state = !bytes.empty();
     shape = packed_value::take(bytes).text;
@@ -78,6 +82,7 @@ struct packed_record {
     return entries[static_cast<std::size_t>(found - entries.items.begin())];
   }
 
+  packed_value replies;  ///< `[listed at, expiry, [[name, expiry, value], ...]]`
   packed_value entries;
   bool has_state = false;
   std::string_view shape;

@@ -49,6 +49,7 @@ class shelf_model {
     for (std::size_t i = 0; i < records_.shards.shard_count(); ++i)
       for (const auto& [key, row] : records_.shards.records_of_shard(i).all()) {
         const bool expires = key.starts_with("i/") || key.starts_with("x/") ||
+                             (key.starts_with("s/") && row.value.starts_with('\4')) ||
                              key.starts_with("m/shelves%2Frecent/");
         if (expires || (key.starts_with("m/") && state_in(row.value).life != owner_of(key).life))
           return key;
