@@ -194,7 +194,8 @@ void idempotent_turn::plan_reads() {
   is_surveying_ = survey.has_value();
   if (survey) return reads_.push_back(std::move(*survey));
   const bool may_have_single_row = !lacks_single_row();
-  found_ = table.recent(name_, now);
+  if (context_of(persister_.here()).rules.see_uncommitted_keys || persister_.is_committed())
+    found_ = table.recent(name_, now);
   if (choose_reply()) return;
   reads_ = table.blocks_with(name_, now);
   if (may_have_single_row) reads_.push_back(table.single_rows_of(name_, now));

@@ -312,7 +312,9 @@ TEST_CASE("a turn whose error is stored leaves no counts in the record") {
   s.what = [&](order& self) { return refuse_after_commit(&self, &s); };
   for (const std::string& key : numbered(50))
     REQUIRE_FALSE(s.run.ask(s.orders, place{.request = key}));
-  CHECK(s.store.records().all().at("s/orders/o").value.size() < 200);
+  detail::dedup_table table;
+  REQUIRE(parse_record(s.store.records().all().at("s/orders/o").value, table));
+  CHECK(table.requests.empty());
 }
 
 TEST_CASE("a queued order succeeds once its account is filled, and a read stores no reply") {

@@ -29,23 +29,30 @@ inline std::size_t count(const coppice::store::table& records) {
   return found;
 }
 
-/// Moves the replies of all records to two rows each, as releases up to 0.8 have stored them. An
-/// active actor has to restart.
+/// Moves the replies of all records and blocks to two rows each, as releases up to 0.8 have stored
+/// them. An active actor has to restart.
 inline void use_single_rows(coppice::store::table& records) {
   using namespace coppice::detail;
-  std::vector<coppice::store::change> changes;
+  coppice::store::change all{"x", 0, {}};
+  const auto add = [&all](const std::string& path, const std::vector<reply_entry>& replies) {
+    for (const reply_entry& each : replies) {
+      all.pieces.push_back({key_at_time("i/" + path + each.name, each.expiry), each.value});
+      all.pieces.push_back({expiry_row_key(each.expiry, path, each.name), "\x90"});
+    }
+  };
   for (const auto& [key, row] : records.all()) {
     recent_replies held;
-    const auto rest = key.starts_with("s/") ? split_record(row.value, held) : std::nullopt;
-    if (!rest || held.listed_at == 0) continue;
-    coppice::store::change& change = changes.emplace_back(key, row.version, std::string{*rest});
-    const std::string path = path_of_record(key);
-    for (const reply_entry& each : held.all) {
-      change.pieces.push_back({key_at_time("i/" + path + each.name, each.expiry), each.value});
-      change.pieces.push_back({expiry_row_key(each.expiry, path, each.name), "\x90"});
+    if (key.starts_with("s/")) {
+      const std::string rest{split_record(row.value, held).value_or(row.value)};
+      if (rest != row.value) all.pieces.push_back({key, rest});
+      add(path_of_record(key), held.all);
+    } else if (key.starts_with("i/") && is_block_of_replies(key)) {
+      REQUIRE(read_value(row.value, held.all));
+      all.pieces.push_back({key, {}});
+      add(key.substr(2, key.find(block_mark) - 2), held.all);
     }
   }
-  for (const coppice::store::change& each : changes) REQUIRE(records.write(each).version != 0);
+  records.write(all);
 }
 
 }  // namespace replies_in
