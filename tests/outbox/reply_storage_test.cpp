@@ -2,7 +2,7 @@
 // Where the replies for idempotency keys are stored, and what finding and expiring them costs.
 #include "bank.hpp"
 
-#include "../folders.hpp"
+#include "folders.hpp"
 
 #include <coppice/runtime/catalog/record_editor_private.hpp>
 #include <coppice/runtime/catalog/scan_private.hpp>

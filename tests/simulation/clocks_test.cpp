@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // Wall clocks that differ or jump: what the nodes report, what they keep, and singletons' terms.
-#include "../outbox/stored_replies.hpp"
+#include "outbox/stored_replies.hpp"
 
 #include <coppice/actors/metrics.hpp>
 #include <coppice/runtime/base/clock_monitor_private.hpp>

@@ -222,7 +222,7 @@ TEST_CASE("a repeat of a completed request gets its reply although equal ones ar
 
 TEST_CASE("a request that expires during the lookup of its idempotency key does not run later") {
   auction_house house;
-  REQUIRE(house.ask("lots", {"vase", 1, "first"}));
+  REQUIRE(house.ask("lots", {"vase", 1, ""}));  // so the first key needs a read
   house.nodes.store.outage(true);
   REQUIRE_FALSE(house.ask("lots", {"vase", 2, "second"}));
   house.nodes.run.advance(2s);
