@@ -77,8 +77,9 @@ batch(http api api_modes metrics public_address target websocket_state)
 batch(http client listener hostile server stream tls trouble fetch overload protocol origins buffers lifecycle)
 
 batch(engines broker broker_outages broker_words health https release shard_catalog)
-batch(engines engines engine_records etcd etcd_large_change etcd_operation etcd_pager etcd_scan
-      etcd_snapshot migration postgresql postgresql_snapshot rewind rows shards postgresql_standby
+batch(engines engines engine_records etcd etcd_connection etcd_large_change etcd_operation
+      etcd_pager etcd_scan etcd_snapshot migration postgresql postgresql_snapshot rewind rows shards
+      postgresql_standby
       postgresql_failover postgresql_batch postgresql_dial postgresql_dns postgresql_vacuum
       postgresql_visibility)
 

@@ -134,12 +134,6 @@ TEST_CASE("a node logs in to etcd as its user, whatever its certificate's common
   CHECK(outcome(start_node(to)) == "succeeded");
 }
 
-TEST_CASE("a node needs no JSON gateway in etcd") {
-  const servers::etcd one{1, false, {"--enable-grpc-gateway=false"}};
-  server_options to = options_of(one);
-  CHECK(outcome(overwrite(*opened(to), "a", "1")) == "succeeded");
-}
-
 TEST_CASE("the authority configured for etcd replaces the system's authorities") {
   const servers::etcd one{1, true};
   const servers::folder other, system;

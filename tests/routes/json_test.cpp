@@ -2,6 +2,7 @@
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/http/detail/json.hpp>
+#include <coppice/runtime/http/json.hpp>
 #include <coppice/runtime/http/routes/json_document_private.hpp>
 
 #include <doctest/doctest.h>
@@ -230,4 +231,20 @@ TEST_CASE("a document has the values that Boost.JSON reads, also with repeated n
            R"({"a":[1,[2]],"b":1,"a":{"c":[3],"c":null},"b":"x","d":[4,5]})",
            "{\"" + escaped + "\":\"" + escaped + R"(","b":"c"})"})
     CHECK(coppice::detail::parse_json_exactly(text) == boost::json::parse(text));
+}
+
+TEST_CASE("of repeated names the last counts, in a struct, in a map and against an added member") {
+  using counts = std::map<std::string, int>;
+  CHECK(round_trip<counts>(R"({"b":"wrong","a":1,"\u0062":2,"a":3})") == R"({"a":3,"b":2})");
+  CHECK(round_trip<counts>(R"({"z":"wrong","a":"wrong"})").starts_with("z must be an integer"));
+  CHECK(round_trip<coppice::http::json_options>(
+            R"({"depth":[[]],"ignore_unknown_fields":true,"depth":2})")
+            .contains(R"("depth":2)"));
+
+  json_document parsed;
+  REQUIRE(parsed.parse(R"({"a":[1,{"b":0}],"b":1})", 32));
+  parsed.set_member("a", "5");
+  counts all;
+  read_json(parsed.root(), all);
+  CHECK(all == counts{{"a", 5}, {"b", 1}});
 }
