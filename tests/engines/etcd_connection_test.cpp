@@ -70,10 +70,25 @@ TEST_CASE("a silent connection to etcd times out, and is replaced unless it has 
   CHECK(relay.accepted() == (is_kept ? 1 : 2));
 }
 
-TEST_CASE("a server that does not speak gRPC is reported with what to check") {
-  const servers::etcd with_tls{1, true};
-  server_options to = options_of(with_tls);
-  check_contains(outcome(open_etcd(to)), "`ca` in [store] is set exactly if etcd uses TLS");
+TEST_CASE("a mistake in the TLS settings for etcd is reported with the setting to check") {
+  const servers::etcd plain{1}, with_tls{1, true};
+  const auto failure = [&](const servers::etcd& at, const char* ca, const char* certificate = "",
+                           const char* key = "") {
+    const auto file = [&](const std::string& name) {
+      return name.empty() ? name : with_tls.file(name);
+    };
+    server_options to{.url = options_of(at).url,
+                      .ca = file(ca),
+                      .certificate = file(certificate),
+                      .key = file(key),
+                      .cluster = "shop"};
+    return outcome(open_etcd(to));
+  };
+  check_contains(failure(with_tls, ""), "`ca` in [store] is set exactly if etcd uses TLS");
+  check_contains(failure(plain, "ca.crt"), "`ca` in [store] is set exactly if etcd uses TLS");
+  check_contains(failure(with_tls, "missing.crt"), "`ca` in [store] must name");
+  check_contains(failure(with_tls, "ca.crt", "client.crt", "server.key"),
+                 "`certificate` and `key`");
 }
 
 TEST_CASE("a node needs no JSON gateway in etcd") {

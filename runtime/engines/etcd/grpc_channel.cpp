@@ -24,6 +24,19 @@ constexpr const char* grpc_advice =
     "TLS, "
     "and that any proxy passes gRPC (HTTP/2)";
 
+/// For a connection on which the server has sent nothing. With TLS 1.3, it refuses a certificate
+/// only after the handshake.
+error with_advice(const error& failure, CURLcode code) {
+  const std::string& text = failure.why()->what;
+  const char* advice = grpc_advice;
+  if (code == CURLE_SSL_CERTPROBLEM || (text.contains("alert") && text.contains("certificate")))
+    advice = "; check that `certificate` and `key` in [store] match, and that etcd trusts them";
+  else if (code == CURLE_SSL_CACERT_BADFILE)
+    advice = "; `ca` in [store] must name a readable PEM file";
+  else if (code != CURLE_OK && code != CURLE_SSL_CONNECT_ERROR) advice = "";
+  return error{errc::unreachable, text + advice};
+}
+
 CURLcode offer_http2(CURL*, void* context, void*) {
   constexpr std::array<unsigned char, 3> protocols{2, 'h', '2'};
   const bool failed =
@@ -65,7 +78,7 @@ result<void> grpc_channel::connect(const std::stop_token& stop) {
   curl_easy_setopt(handle, CURLOPT_NOPROGRESS, 0L);
   const CURLcode code = curl_easy_perform(handle);
   curl_easy_setopt(handle, CURLOPT_NOPROGRESS, 1L);
-  if (code != CURLE_OK) return transport_error(code);
+  if (code != CURLE_OK) return with_advice(transport_error(code), code);
   curl_easy_getinfo(handle, CURLINFO_ACTIVESOCKET, &socket_);
   start_session();
   return {};
@@ -119,7 +132,7 @@ result<void> grpc_channel::call(const grpc_call& what, const std::stop_token& st
   const exchange ended = std::exchange(current_, {});
   if (ended.failure) return *ended.failure;
   if (!outcome && has_greeted_) return outcome;
-  if (!outcome) return error{errc::unreachable, outcome.error().why()->what + grpc_advice};
+  if (!outcome) return with_advice(outcome.error(), CURLE_OK);
   if (ended.grpc_status == "0") return {};
   if (!ended.grpc_status.empty())
     return error{errc::failed, ended.grpc_message.empty() ? "gRPC status " + ended.grpc_status
