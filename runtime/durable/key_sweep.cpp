@@ -113,6 +113,7 @@ key_sweep::step key_sweep::take(const std::vector<store::piece>& rows, const con
   next.due = due_of(0);
   oldest_ = key_of(taken);
   if (had_expired_keys_) cursor_ = rows.front().key;
+  end_of_page_ = taken > 0 ? rows[taken - 1].key + '\0' : cursor_;
   // A reply may have been cut short, so only an unexpired row or an empty reply ends the work.
   const bool may_have_more = taken > 0 && (taken < expired || expired == rows.size());
   next.due_afterwards = due_of(may_have_more ? std::min(taken, expired - 1) : taken);
@@ -125,7 +126,7 @@ key_sweep::step key_sweep::take(const std::vector<store::piece>& rows, const con
   return next;
 }
 
-/// An actor lists its record only once, so the row may go only together with the replies.
+/// An actor does not list its record again, so the row may go only together with the replies.
 void key_sweep::sweep_record(const std::string& listed, const store::record& found,
                              std::vector<store::change>& to) const {
   const expiry_row row{listed};

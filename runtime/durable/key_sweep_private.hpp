@@ -35,7 +35,8 @@ class key_sweep {
   };
   struct step {
     std::vector<store::change> deletions{};  ///< in any order
-    /// The keys of the rows that list a record. Pass each with that record to `sweep_record`.
+    /// The keys of the rows that list a record. Pass each with that record to `sweep_record`,
+    /// after the deletions. A full store would refuse those together with any write.
     std::vector<std::string> records{};
     std::size_t keys = 0;  ///< the rows `i/` to delete, and the records
     tick wait = 0;  ///< before the next question; 0: further keys have expired
@@ -56,6 +57,9 @@ class key_sweep {
   /// expired at the last question, and otherwise lists the record again.
   void sweep_record(const std::string& listed, const store::record& found,
                     std::vector<store::change>& to) const;
+  /// The store is too full for those changes. The next question continues behind them, because
+  /// deleting further rows may make room.
+  void skip_page() { cursor_ = end_of_page_; }
 
  private:
   tick patience();
@@ -68,7 +72,7 @@ class key_sweep {
   std::string oldest_;  ///< the first row that the last step has left; empty: it knows none
   tick take_over_at_ = 0;  ///< if that row is still there; 0: it had not expired
   std::int64_t lag_ = 0;  ///< for how long the first row of the last reply had been expired
-  std::string cursor_;
+  std::string cursor_, end_of_page_;
   tick restart_at_ = 0;  ///< of the cursor
   bool had_expired_keys_ = false;
   // Of the last question:

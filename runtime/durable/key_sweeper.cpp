@@ -103,27 +103,34 @@ class key_sweeper final
     part.step = std::move(step);
     part.job.due_at(part.step.due);
     if (part.step.keys == 0) return read_after(part, part.step.wait);
+    write_all(part, &key_sweeper::read_records);
+  }
+
+  void read_records(shard_part& part) {
     part.unanswered = part.step.records.size();
-    if (part.unanswered == 0) return write_page(part);
+    if (part.unanswered == 0 || part.has_failed) return end_page(part);
     for (const std::string& listed : part.step.records)
       ask(engines_[part.shard], store::look{expiry_row{listed}.record()}, longest_wait)
           .then([this, &part, &listed](const result<store::record>& found) {
             if (found) part.sweep.sweep_record(listed, *found, part.step.deletions);
             else part.has_failed = true;
-            if (--part.unanswered == 0) write_page(part);
+            if (--part.unanswered == 0) write_all(part, &key_sweeper::end_page);
           });
   }
 
   /// If an actor has written its record meanwhile, the next page has that record again.
-  void write_page(shard_part& part) {
+  void write_all(shard_part& part, void (key_sweeper::*next)(shard_part&)) {
     part.unanswered = part.step.deletions.size();
-    if (part.unanswered == 0) return end_page(part);
-    for (store::change& deletion : part.step.deletions) {
-      const bool may_conflict = deletion.seen != 0;
-      ask(engines_[part.shard], std::move(deletion), longest_wait)
-          .then([this, &part, may_conflict](const result<store::written>& outcome) {
-            if (!outcome || (outcome->version == 0 && !may_conflict)) part.has_failed = true;
-            if (--part.unanswered == 0) end_page(part);
+    if (part.unanswered == 0) return (this->*next)(part);
+    const bool is_for_records = next == &key_sweeper::end_page;
+    for (store::change& each : std::exchange(part.step.deletions, {})) {
+      const bool may_conflict = each.seen != 0;
+      ask(engines_[part.shard], std::move(each), longest_wait)
+          .then([=, this, &part](const result<store::written>& outcome) {
+            if (!outcome && outcome.error().code() == errc::limit && is_for_records)
+              part.sweep.skip_page();
+            else if (!outcome || (outcome->version == 0 && !may_conflict)) part.has_failed = true;
+            if (--part.unanswered == 0) (this->*next)(part);
           });
     }
   }

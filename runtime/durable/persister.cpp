@@ -165,19 +165,17 @@ void persister::start_commit(bool writes) {
   if (writes) {
     if (hook_) hook_->before_commit();
     if (outbox_) add_outbox_to_commit();
-    if (dedup_.replies.listed_at != 0 || !dedup_.replies.all.empty()) add_replies_to_commit();
     if (sent_turns_.count == 0) sent_at_ = here_.now();
     sent_turns_.add(std::exchange(turns_, {}));
     if (identifies_commits())
       dedup_.commits.begin(
           {registry_.writer_id, registry_.last_commit.fetch_add(1, std::memory_order_relaxed) + 1});
-    result<std::string> value = encoded();
+    result<std::string> value = encoded_with_replies();
     if (!value) return refuse_commit(value.error());
     next.value = std::move(*value);
     phase = next.value.empty() ? commit_state::phase::deleting : commit_state::phase::writing;
     record_has_replies_ = dedup_.has_answers();
     is_sent_record_listed_ = dedup_.replies.listed_at != 0;
-    record_bytes_ = next.value.size();
     if (state_.allows_stale_reads) in_flight_value_ = next.value;
     if (rows_.has_staged_rows()) next.pieces = rows_.start_commit();
     if (place_->rows && !commits_.is_cleaning_up() && context_.rules.mark_writes)
@@ -236,9 +234,19 @@ void persister::on_store_reply() {
                                                     : exit_reason::kind::failed,
                 error{got.error().code(), "the actor's state could not be written", here_.path(),
                       got.error().why()});
-  const commit_state::outcome outcome = commits_.on_reply(got->version);
-  if (outcome == commit_state::outcome::conflict)
-    return is_record_listed_ ? reread_record() : on_conflict();
+  if (got->version == 0 && is_record_listed_) return reread_record();
+  end_commit(got->version);
+}
+
+/// `version` 0: the store has rejected the expected one.
+void persister::end_commit(std::uint64_t version) {
+  const commit_state::outcome outcome = commits_.on_reply(version);
+  if (outcome == commit_state::outcome::conflict) {
+    ++place_->conflicts;
+    return fail(
+        exit_reason::kind::renewed,
+        error{errc::moved, "the actor's record has been written by another process", here_.path()});
+  }
   if (outcome == commit_state::outcome::written) {
     std::swap(committed_, in_flight_value_);
     dedup_.commits.confirm();
@@ -253,12 +261,6 @@ void persister::on_store_reply() {
   output_list done = std::move(sent_);
   done.release_all();
   advance();
-}
-
-void persister::on_conflict() {
-  ++place_->conflicts;
-  fail(exit_reason::kind::renewed,
-       error{errc::moved, "the actor's record has been written by another process", here_.path()});
 }
 
 /// The next commit includes the one in flight. The output of a write stays in `sent_`, because an

@@ -75,6 +75,15 @@ void persister::add_replies_to_commit() {
     rows_.add_to_commit(std::move(row));
 }
 
+result<std::string> persister::encoded_with_replies() {
+  if (dedup_.replies.listed_at != 0 || !dedup_.replies.all.empty()) add_replies_to_commit();
+  result<std::string> value = encoded();
+  if (value) record_bytes_ = value->size();
+  if (record_bytes_ <= max_record_bytes_with_replies || dedup_.replies.listed_at == 0) return value;
+  add_replies_to_commit();  // the record has just grown
+  return encoded();
+}
+
 /// The sweeper removes the expired replies from a record, whether or not its actor is active. That
 /// changes the version, and must not restart the actor.
 void persister::reread_record() {
@@ -87,12 +96,12 @@ void persister::on_record_reread() {
   const std::unique_ptr<request_node<store::look>> x{
       static_cast<request_node<store::look>*>(std::exchange(commit_.answer, nullptr))};
   const auto found = x->outcome();
-  if (!found) return on_conflict();
+  if (!found) return end_commit(0);
   dedup_table table;
   const auto stored = parse_record(found->value, table);
   if (!stored || stored->erased || table.replies.listed_at != 0 ||
       !dedup_.commits.has_same_commits(table.commits))
-    return on_conflict();
+    return end_commit(0);
   is_record_listed_ = false;
   dedup_.replies.listed_at = 0;
   take_commit_back();

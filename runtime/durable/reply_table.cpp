@@ -176,9 +176,11 @@ std::vector<store::piece> reply_table::before_commit(moment now, bool may_stay) 
   if (!recent_.all.empty() && (!may_stay || recent_bytes() > max_recent_bytes)) move_out(now, rows);
   // The sweeper could not write the record of a busy actor.
   if (!may_stay || (recent_.all.empty() && now.has_expired(recent_.expiry))) recent_ = {};
-  for (const reply_entry& each : recent_.all)
-    recent_.expiry = std::max(recent_.expiry, each.expiry);
-  if (recent_.listed_at == 0 && !recent_.all.empty()) {
+  if (recent_.all.empty()) return rows;
+  const std::int64_t latest =
+      std::ranges::max_element(recent_.all, {}, &reply_entry::expiry)->expiry;
+  // After a shorter time to live, the record is listed for too late a time.
+  if (std::exchange(recent_.expiry, latest) > latest || recent_.listed_at == 0) {
     recent_.listed_at = recent_.expiry;
     rows.push_back({expiry_row_key(recent_.expiry, path_, name_of_listed_record(recent_.listed_at)),
                     row_value(done{})});

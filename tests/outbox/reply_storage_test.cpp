@@ -6,6 +6,7 @@
 
 #include <coppice/runtime/catalog/record_editor_private.hpp>
 #include <coppice/runtime/catalog/scan_private.hpp>
+#include <coppice/runtime/durable/key_sweep_private.hpp>
 #include <coppice/runtime/durable/reply_table_private.hpp>
 
 #include <fstream>
@@ -32,6 +33,7 @@ struct stamp {
 struct tidy_desk {
   std::string desk{};
   bool erases = false;
+  std::size_t state_bytes = 0;
   static constexpr auto key = &tidy_desk::desk;
   using reply = done;
 };
@@ -48,7 +50,7 @@ class stamp_desk : public durable<stamp_ticket, stamp, tidy_desk> {
   }
   done on(const tidy_desk& x) {
     if (x.erases) erase();
-    else ++change().number;
+    else change().text.assign(x.state_bytes, 's');
     return {};
   }
 
@@ -239,6 +241,43 @@ TEST_CASE("an actor that writes all the time removes its expired replies itself"
   CHECK(s.record().front() == '\2');
   s.run.advance(5s);
   CHECK(s.rows("x/") == 0);
+}
+
+TEST_CASE("a record is listed again for replies that expire before those that it has held") {
+  table_site s;
+  s.commit("long/", 900'000, true);
+  s.commit(std::string(long_reply, 'k') + '/', 900'000, true);
+  REQUIRE(s.recent.all.empty());
+  s.commit("short/", 2'000, true);
+  CHECK(s.rows.all().contains(
+      detail::expiry_row_key(2'000, "g/a/", detail::name_of_listed_record(s.recent.listed_at))));
+}
+
+TEST_CASE("a record that becomes large gives up its replies at once") {
+  desk_site s;
+  s.stamp_all(1, 1);
+  REQUIRE(s.run.ask(s.desks, tidy_desk{.desk = "front", .state_bytes = 20'000}));
+  CHECK(s.record().front() == '\2');
+  s.stamp_all(1, 2);
+  CHECK(s.rows("i/") == 2);
+}
+
+TEST_CASE("records that a full store cannot list again do not hide the expired rows behind them") {
+  store::table rows;
+  for (int i = 0; i < 600; ++i)
+    rows.write({detail::expiry_row_key(10, "g/" + std::to_string(i) + '/',
+                                       detail::name_of_listed_record(10)),
+                0, "\x90"});
+  rows.write({detail::expiry_row_key(20, "g/a/", "key/"), 0, "\x90"});
+  detail::key_sweep sweep{60'000, 1};
+  const detail::key_sweep::conditions at{1, 1'000};
+  for (int page = 0; page < 3; ++page) {
+    for (const store::change& deletion :
+         sweep.take(rows.read(sweep.question(at, 1'000)).rows, at).deletions)
+      rows.write(deletion);
+    sweep.skip_page();
+  }
+  CHECK(rows.all().size() == 600);
 }
 
 TEST_CASE("an erased actor keeps its keys beyond its tombstone, and is listed once if it returns") {

@@ -297,3 +297,19 @@ TEST_CASE("without a store, terms follow the wall clock and rise within the proc
   one.run.run_until_idle();
   CHECK(one.run.ask(one.to, get_token{}).value().term > first);
 }
+
+TEST_CASE("an actor whose keys have expired still drops its cached replies when it is passivated") {
+  testing::memory_store store;
+  const auto group = [](children& top) -> ref<top_up> {
+    return top.keyed<wallet>({.id = "wallets", .passivate_after = 100s, .idempotency_ttl = 10s});
+  };
+  clocked_cluster<ref<top_up>> bank{store, group, {0s, 0s, 0s}};
+  for (std::size_t i = 0; i < 3; ++i) bank.ask(top_up{"ann", std::to_string(i)}, i);
+
+  bank.run.advance(200s);
+
+  detail::dedup_table table;
+  REQUIRE(parse_record(store.records().all().at("s/wallets/ann").value, table));
+  CHECK_FALSE(table.has_answers());
+  CHECK(table.replies.all.empty());
+}

@@ -386,6 +386,8 @@ class persister {
   store::look first_read();
   void stage_replies();
   void add_replies_to_commit();
+  /// As `encoded`, after the replies that the record cannot hold have moved to rows.
+  result<std::string> encoded_with_replies();
   void reread_record();
   void on_record_reread();
 
@@ -402,7 +404,7 @@ class persister {
   void gather_or_advance();
   void start_commit(bool writes);
   void on_store_reply();
-  void on_conflict();
+  void end_commit(std::uint64_t version);
   void take_commit_back();
   bool yields_to_other_owner();
   void update_sharing() noexcept;

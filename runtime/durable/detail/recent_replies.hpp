@@ -19,7 +19,7 @@ struct recent_replies {
   /// Identifies the row `x/` that leads the sweeper to the record. 0: there is none, and the record
   /// stores nothing of this struct.
   std::int64_t listed_at = 0;
-  std::int64_t expiry = 0;  ///< the latest that the record has held since `listed_at`
+  std::int64_t expiry = 0;  ///< the latest of the replies, or of the last ones if there are none
   std::vector<reply_entry> all{};  ///< oldest first
 };
 

@@ -90,10 +90,17 @@ void grpc_channel::start_session() {
   };
   nghttp2_session_callbacks* callbacks = nullptr;
   if (nghttp2_session_callbacks_new(&callbacks) != 0) throw std::bad_alloc{};
-  nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, [](auto*, auto*, void* self) {
-    of(self).has_greeted_ = true;
-    return 0;
-  });
+  nghttp2_session_callbacks_set_on_frame_recv_callback(
+      callbacks, [](nghttp2_session* session, const nghttp2_frame* frame, void* self) {
+        of(self).has_greeted_ = true;
+        const exchange& call = of(self).current_;
+        const bool ends =
+            frame->hd.type == NGHTTP2_HEADERS && (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
+        if (ends && call.sent < call.unsent.size())  // the server will not read the rest
+          nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id,
+                                    NGHTTP2_CANCEL);
+        return 0;
+      });
   nghttp2_session_callbacks_set_on_header_callback(
       callbacks, [](auto*, auto*, const std::uint8_t* name, std::size_t name_size,
                     const std::uint8_t* value, std::size_t size, auto, void* self) {
