@@ -125,7 +125,8 @@ class Deployment:
           INSERT INTO replies SELECT id, gen_random_uuid(), value, now() + '1 day' FROM c
           RETURNING value;\n""")
         output = self.primary.programs.run("pgbench", "-nMprepared", f"-c{load.callers}",
-                                           f"-T{seconds}", "-f", script, url)
+                                           f"-t{3_000 * seconds // load.callers + 1}", "-f", script,
+                                           url)  # -T would include the time to connect
         return Sample(0, float(re.findall(r"^tps = (\S+)", output, re.MULTILINE)[0]))
 
     @contextlib.contextmanager
