@@ -9,7 +9,8 @@ function(add_bench_services)
   target_link_libraries(against_network_service PRIVATE coppice_runtime)
   add_executable(against_aged_service EXCLUDE_FROM_ALL ${bench_sources}/aged/service.cpp)
   target_link_libraries(against_aged_service PRIVATE coppice_runtime)
-  add_executable(against_production_service EXCLUDE_FROM_ALL ${bench_sources}/production/service.cpp)
+  add_executable(against_production_service EXCLUDE_FROM_ALL
+                 ${bench_sources}/production/service.cpp)
   target_link_libraries(against_production_service PRIVATE coppice_runtime)
 
   set(savina ${bench_sources}/savina)

@@ -57,7 +57,8 @@ def cpu_seconds(processes: Sequence[Process]) -> float:
     ticks = 0
     for pid in (pid for each in processes if each.child for pid in family(each.child.pid)):
         with contextlib.suppress(OSError):
-            ticks += sum(map(int, Path(f"/proc/{pid}/stat").read_text().split(")")[-1].split()[11:15]))
+            fields = Path(f"/proc/{pid}/stat").read_text().split(")")[-1].split()
+            ticks += sum(map(int, fields[11:15]))
     return ticks / os.sysconf("SC_CLK_TCK")
 
 
@@ -73,7 +74,8 @@ class Deployment:
         eventually(self.cluster.check_ready)
 
     def post(self, path: str, key: str = "") -> int:
-        status, text = request(self.port, "POST", path, None, {"Idempotency-Key": key} if key else {})
+        headers = {"Idempotency-Key": key} if key else {}
+        status, text = request(self.port, "POST", path, None, headers)
         require(status == 200, f"{path}: {status} {text}")
         return int(json.loads(text)["value"])
 
@@ -92,7 +94,7 @@ class Deployment:
              HERE / "load.lua", f"http://127.0.0.1:{self.port}", "--", load.method, load.pattern,
              str(load.actors), *([body] if load.body else [])], text=True)
         count, elapsed, errors = map(float, output.split("summary:")[-1].split())
-        require(count and not errors, f"{load.pattern}: {errors:.0f} errors in {count:.0f} requests")
+        require(count and not errors, f"{load.pattern}: {errors:.0f} of {count:.0f} failed")
         if load.credits:
             eventually(lambda: require(self.summed("/credits") >= credits + load.credits * count,
                                        "messages are missing"), interval=0.02)
@@ -147,7 +149,8 @@ def start_postgresql(servers_in: Path, folder: Path, stack: contextlib.ExitStack
     for number in range(3):
         data = folder / f"pg{number}"
         if servers:
-            programs.run("pg_basebackup", "-d", servers[0].url("postgres"), "-D", data, "-RN", "-cfast")
+            programs.run("pg_basebackup", "-d", servers[0].url("postgres"), "-D", data, "-RN",
+                         "-cfast")
         else:
             programs.run("initdb", "-D", data, "-A", "trust", "-U", "shop", "--locale=C", "-N")
         servers.append(Server(programs, data, [f"cluster_name=pg{number}", "max_connections=450",

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: BSD-3-Clause
 -- wrk -s load.lua URL -- METHOD PATTERN ACTORS [BODY-FILE]
--- Each K in PATTERN becomes a random number below ACTORS, and each U a new random id. A pattern that
--- begins with /once also gets such an id as its idempotency key.
+-- Each K in PATTERN becomes a random number below ACTORS, and each U a new random id. A pattern
+-- that begins with /once also gets such an id as its idempotency key.
 local parts, actors, next_id, run = {}, 1, 0, ""
 
 function init(args)
@@ -12,14 +12,16 @@ function init(args)
   actors = tonumber(args[3])
   local body = args[4] and io.open(args[4]):read("*a") or (method == "POST" and "" or nil)
   local key = pattern:find("^/once") and "\1U\1" or nil
-  local text = wrk.format(method, (pattern:gsub("[KU]", "\1%0\1")), {["Idempotency-Key"] = key}, body)
+  local path = pattern:gsub("[KU]", "\1%0\1")
+  local text = wrk.format(method, path, {["Idempotency-Key"] = key}, body)
   for part in (text .. "\1"):gmatch("([^\1]*)\1") do parts[#parts + 1] = part end
 end
 
 -- As long as a UUID, and sorted as randomly.
 local function new_id()
   next_id = next_id + 1
-  return ("%07x%07x%s%010x"):format(math.random(0, 0xfffffff), math.random(0, 0xfffffff), run, next_id)
+  local high, low = math.random(0, 0xfffffff), math.random(0, 0xfffffff)
+  return ("%07x%07x%s%010x"):format(high, low, run, next_id)
 end
 
 function request()
@@ -32,5 +34,6 @@ end
 
 function done(all)
   local e = all.errors
-  print("summary:", all.requests, all.duration / 1e6, e.status + e.connect + e.read + e.write + e.timeout)
+  local failed = e.status + e.connect + e.read + e.write + e.timeout
+  print("summary:", all.requests, all.duration / 1e6, failed)
 end

@@ -79,7 +79,7 @@ def many_keys(service: Deployment, keys: int) -> dict[str, Sample]:
 
 
 def measure(service: Deployment, options: argparse.Namespace) -> dict[str, Sample]:
-    samples = {}
+    samples: dict[str, Sample] = {}
     with service.checked_repeat():
         for number in range(LARGE_STATES if "large_state" in options.rows else 0):
             service.post(f"/fill/d{number}/2000")
@@ -101,8 +101,8 @@ def compare(store: str, builds: list[Build], options: argparse.Namespace) -> Non
             with deployed(store, build, options.build) as service:
                 for row, sample in measure(service, options).items():
                     runs[row][build.name].append(sample)
-    print(f"\n{store:30}" + "".join(f"{x.name + ' /s':>14}{'node µs':>9}{'store µs':>9}" for x in builds)
-          + ("  ratio (range)" if len(builds) > 1 else ""))
+    headings = "".join(f"{x.name + ' /s':>14}{'node µs':>9}{'store µs':>9}" for x in builds)
+    print(f"\n{store:30}{headings}" + ("  ratio (range)" if len(builds) > 1 else ""))
     for row, by_build in runs.items():
         line = f"{row:30}"
         for each in (by_build[build.name] for build in builds):
@@ -110,7 +110,8 @@ def compare(store: str, builds: list[Build], options: argparse.Namespace) -> Non
                      f"{statistics.median(x.node_us for x in each):9.0f}"
                      f"{statistics.median(x.store_us for x in each):9.0f}")
         if len(builds) > 1:
-            ratios = [own.rate / other.rate for own, other in zip(*(by_build[x.name] for x in builds))]
+            pairs = zip(*(by_build[build.name] for build in builds))
+            ratios = [own.rate / other.rate for own, other in pairs]
             line += f"  {statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
         print(line)
 
