@@ -75,7 +75,7 @@ TEST_CASE("a mistake in the TLS settings for etcd is reported with the setting t
   const auto failure = [&](const servers::etcd& at, const char* ca, const char* certificate = "",
                            const char* key = "") {
     const auto file = [&](const std::string& name) {
-      return name.empty() ? name : with_tls.file(name);
+      return name.empty() ? name : with_tls.file(name.c_str());
     };
     server_options to{.url = options_of(at).url,
                       .ca = file(ca),
