@@ -61,11 +61,16 @@ bool has(const std::string& text, std::string_view part) {
 /// Two nodes, and three shards on one server.
 struct depot {
   static constexpr std::size_t shards = 3;
+  static constexpr const char* token = "s3cret";
 
   depot() {
     coppice::cluster_config c = *place.config;
     c.nodes.resize(nodes.size());
-    for (auto& node : c.nodes) node.http = "127.0.0.1:" + std::to_string(test_ports::free_port());
+    std::ofstream{server.file("token")} << token;
+    for (auto& node : c.nodes) {
+      node.http = "127.0.0.1:" + std::to_string(test_ports::free_port());
+      node.http_token = {coppice::secret::source::file, server.file("token")};
+    }
     for (std::size_t i = 0; i < shards; ++i) {
       server.sql("CREATE DATABASE " + database(i));
       c.store.shards.push_back("postgresql://shop@127.0.0.1:" + std::to_string(server.port()) +
@@ -115,7 +120,7 @@ struct depot {
   }
   std::string call(std::size_t node, const std::string& path, const std::string& body = {}) const {
     const coppice::http::call to{
-        .address = place.config->nodes[node].http, .path = path, .deadline = 60s};
+        .address = place.config->nodes[node].http, .path = path, .token = token, .deadline = 60s};
     return (body.empty() ? get(to) : post(to, body)).value().body;
   }
   /// Repeats the request, whose deadlines in the node a busy machine may miss.
