@@ -183,7 +183,7 @@ std::vector<store::piece> reply_table::before_commit(moment now, bool may_stay) 
   if (std::exchange(recent_.expiry, latest) > latest || recent_.listed_at == 0) {
     recent_.listed_at = recent_.expiry;
     rows.push_back({expiry_row_key(recent_.expiry, path_, name_of_listed_record(recent_.listed_at)),
-                    row_value(done{})});
+                    row_value(std::vector<std::string>{})});
   }
   return rows;
 }
@@ -205,7 +205,7 @@ void reply_table::write_block(std::vector<store::piece>& to) {
   while (!add_block(hashes, expiry)) ++expiry;  // other names can have the same hashes
   const std::string name = name_of_block(hashes);
   to.push_back({key_at_time(prefix_ + name, expiry), row_value(recent_.all)});
-  to.push_back({expiry_row_key(expiry, path_, name), row_value(done{})});
+  to.push_back({expiry_row_key(expiry, path_, name), row_value(std::vector<std::string>{})});
 }
 
 void reply_table::write_single_rows(std::vector<store::piece>& to) {

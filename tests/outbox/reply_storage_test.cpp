@@ -59,8 +59,8 @@ class stamp_desk : public durable<stamp_ticket, stamp, tidy_desk> {
 };
 
 struct desk_site : site {
-  explicit desk_site(std::chrono::milliseconds ttl = 1h, testing::memory_store_options how = {})
-      : site(how) {
+  explicit desk_site(std::chrono::milliseconds ttl = 1h, testing::memory_store_options options = {})
+      : site(options) {
     more = [this, ttl](children& top) {
       desks = top.keyed<stamp_desk>({.id = "desks", .passivate_after = 24h, .idempotency_ttl = ttl},
                                     &counts);
