@@ -96,7 +96,7 @@ file(GLOB linked_files RELATIVE ${PROJECT_SOURCE_DIR} CONFIGURE_DEPENDS
      ${PROJECT_SOURCE_DIR}/examples/*/*.css ${PROJECT_SOURCE_DIR}/examples/*/*.js
      ${PROJECT_SOURCE_DIR}/examples/*/*.png)
 foreach(file IN LISTS linked_files ITEMS bench/README.md bench/aged/README.md
-             bench/savina/README.md)
+             bench/production/README.md bench/savina/README.md)
   cmake_path(GET file PARENT_PATH folder)
   install(FILES ${PROJECT_SOURCE_DIR}/${file} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${folder})
 endforeach()
