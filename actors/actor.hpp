@@ -471,6 +471,7 @@ constexpr actor_type describe_class() {
     t.stopping = &call_stopping<T>;
   }
   if constexpr (requires { typename T::durable_turns; }) T::durable_turns::template install<T>(t);
+  if constexpr (requires { typename T::memory_turns; }) T::memory_turns::template install<T>(t);
   if constexpr (requires(T& o, control_node& report) { o.child_report(report); })
     t.child_report = [](void* object, control_node& report) {
       static_cast<T*>(object)->child_report(report);
@@ -519,9 +520,18 @@ struct factory {
   static void destroy(void* self) noexcept { static_cast<factory*>(self)->~factory(); }
 };
 template <class T, class... As>
-[[gnu::visibility("hidden")]] inline constexpr factory_type factory_type_of{
-    sizeof(factory<T, As...>), alignof(factory<T, As...>),  &factory<T, As...>::construct,
-    &factory<T, As...>::move,  &factory<T, As...>::destroy, &factory<T, As...>::construct_once};
+constexpr factory_type describe_factory() {
+  static_assert(
+      !requires { typename T::memory_turns; },
+      "coppice: the state of an in_memory actor follows its key: add it with `keyed` or "
+      "`singleton`");
+  using made_by = factory<T, As...>;
+  return {sizeof(made_by), alignof(made_by),  &made_by::construct,
+          &made_by::move,  &made_by::destroy, &made_by::construct_once};
+}
+template <class T, class... As>
+[[gnu::visibility("hidden")]] inline constexpr factory_type factory_type_of =
+    describe_factory<T, As...>();
 
 }  // namespace detail
 }  // namespace coppice

@@ -89,4 +89,8 @@ add_executable(bench_production_service EXCLUDE_FROM_ALL production/service.cpp)
 target_link_libraries(bench_production_service PRIVATE coppice_runtime)
 add_dependencies(bench_production_service coppice_command)
 
+add_executable(bench_in_memory_service EXCLUDE_FROM_ALL in_memory/service.cpp)
+target_link_libraries(bench_in_memory_service PRIVATE coppice_runtime)
+add_dependencies(bench_in_memory_service coppice_command)
+
 add_subdirectory(savina)

@@ -44,6 +44,10 @@ coppice_instrument(gateway)
 add_subdirectory(chat)
 coppice_instrument(chat)
 
+# match: in-memory actors with checkpoints.
+add_subdirectory(match)
+coppice_instrument(match)
+
 # pubsub: a part of the Redis protocol, with a framing function.
 add_subdirectory(pubsub)
 coppice_instrument(pubsub)
@@ -152,7 +156,7 @@ endif()
 
 coppice_header_set(services PROGRAM <coppice/coppice.hpp> LINKS coppice_runtime ALSO_GCC)
 foreach(program auction auction_test bank booking booking_test catalog crashing_service decoder
-                devices devices_test filling_service first gateway chat pubsub
+                devices devices_test filling_service first gateway chat match pubsub rooms_service
                 fleet fleet_1 fleet_test hits hooks hooks_world https_service lockers orders sensor
                 settings_service shop starter stock supervision tickets workers_service)
   if(TARGET ${program})

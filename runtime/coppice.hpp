@@ -73,6 +73,7 @@
 #include <coppice/supervision/calls.hpp>
 #include <coppice/supervision/children.hpp>
 #include <coppice/supervision/feed.hpp>
+#include <coppice/supervision/in_memory.hpp>
 #include <coppice/supervision/key.hpp>
 #include <coppice/supervision/mode.hpp>
 #include <coppice/supervision/options.hpp>

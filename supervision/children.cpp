@@ -263,6 +263,7 @@ detail::cell* children::add_group(const detail::actor_type& type, const group_op
                                   builder build, detail::replica_maker make_extra) {
   detail::refuse_in_subtree(parent_, "group", spec.id);
   if (const auto valid = validate(spec); !valid) throw bad_result{valid.error()};
+  refuse_checkpoint(spec);
   if (spec.max_replicas > spec.replicas && spec.max_in_flight == 0)
     throw bad_result{
         error{errc::invalid, "group \"" + spec.id +
@@ -384,14 +385,26 @@ detail::keyed_setup children::prepare_keyed(const detail::actor_type& type,
   return {std::move(place),
           dynamic_builder(of),
           {spec.capacity, spec.passivate_after, copies_here(spec) > 0, always, alone, is_queue,
-           spec.rank}};
+           spec.rank, spec.checkpoint}};
 }
 
 detail::cell* children::add_keyed_cell(const detail::actor_type& type, detail::factory_ref made_by,
-                                       const group_options& spec,
-                                       const detail::keyed_setup& setup) {
+                                       const group_options& spec, const detail::keyed_setup& setup,
+                                       const detail::memory_class* memory) {
+  if (!memory) refuse_checkpoint(spec);
   const child_options own = detail::as_supervisor(keyed_spec(spec).own);
-  return declare_group(add_cell(type, made_by, own, setup.place.book), spec, setup.limits.alone);
+  detail::cell* const group = add_cell(type, made_by, own, setup.place.book);
+  if (memory) detail::declare_in_memory(*group, spec, *memory, setup.limits.alone);
+  return declare_group(group, spec, setup.limits.alone);
+}
+
+void children::refuse_checkpoint(const group_options& spec) const {
+  if (spec.checkpoint.count() != 0)
+    throw bad_result{error{errc::invalid,
+                           "group \"" + spec.id +
+                               "\": only `coppice::in_memory` actors have checkpoints: derive its "
+                               "class from that, or remove `checkpoint`",
+                           parent_.path()}};
 }
 
 void children::check_names(const group_options& spec,

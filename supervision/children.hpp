@@ -312,22 +312,24 @@ class children {
   ///
   /// The ref takes the events that have a key; others are the actor's own, a timer's say. What one
   /// of these actors knows is gone when it is put away, see `group_options::passivate_after`, or
-  /// ends: derive it from `coppice::durable` to keep it.
+  /// ends: derive it from `coppice::in_memory` or `coppice::durable` to keep it.
   template <class T, class... As>
   keyed_ref<T> keyed(const group_options& spec, As&&... arguments) {
     using made = detail::keyed_group_of<T, std::decay_t<As>...>;
     group_options of = spec;
     if constexpr (requires { typename T::durable_turns; }) {
       T::durable_turns::template check<T>(parent_, spec);
-      // It starts when the store has answered, however long that is away.
-      if (of.child.start_deadline == child_options{}.start_deadline)
-        of.child.start_deadline = std::chrono::hours{24};
     }
+    // It starts when the store has answered, however long that is away.
+    if ((requires { typename T::durable_turns; } || spec.checkpoint.count() != 0) &&
+        of.child.start_deadline == child_options{}.start_deadline)
+      of.child.start_deadline = std::chrono::hours{24};
     constexpr const detail::actor_type& type = detail::keyed_type_of<T, made>;
     check_names(spec, type.events.first(
                           T::template events<detail::keyed_events<made>::template of>::keyed));
     detail::cell* const group = add_keyed<made>(
-        type, of, detail::argument_list<std::decay_t<As>...>{std::forward<As>(arguments)...});
+        type, of, detail::argument_list<std::decay_t<As>...>{std::forward<As>(arguments)...},
+        detail::memory_class_of<T>());
     if constexpr (made::has_inbox) T::durable_turns::template declare<T>(*group, spec, false);
     return detail_ref::make<keyed_ref<T>>(group);
   }
@@ -357,7 +359,8 @@ class children {
         "coppice: include <coppice/runtime/single/singleton.hpp> to use a singleton");
     detail::cell* const group =
         add_keyed<made>(detail::keyed_type_of<T, made>, made::fitted(parent_, spec),
-                        detail::argument_list<std::decay_t<As>...>{std::forward<As>(arguments)...});
+                        detail::argument_list<std::decay_t<As>...>{std::forward<As>(arguments)...},
+                        detail::memory_class_of<T>());
     if constexpr (made::has_inbox) T::durable_turns::template declare<T>(*group, spec, true);
     return detail_ref::make<singleton_ref<T>>(group);
   }
@@ -609,13 +612,15 @@ class children {
   void check_names(const group_options& spec, std::span<const event_type* const> events) const;
   template <class Made, class Arguments>
   detail::cell* add_keyed(const detail::actor_type& type, const group_options& spec,
-                          Arguments arguments);
+                          Arguments arguments, const detail::memory_class* memory);
   /// For the last three parameters see `keyed_limits`.
   detail::keyed_setup prepare_keyed(const detail::actor_type& type,
                                     const detail::factory_type& made_by, const group_options& spec,
                                     std::uint32_t always, bool alone, bool is_queue) const;
   detail::cell* add_keyed_cell(const detail::actor_type& type, detail::factory_ref made_by,
-                               const group_options& spec, const detail::keyed_setup& setup);
+                               const group_options& spec, const detail::keyed_setup& setup,
+                               const detail::memory_class* memory);
+  void refuse_checkpoint(const group_options& spec) const;
 
   [[noreturn]] void refuse_empty(std::string_view id) const;
   /// A builder that runs later must not refer to variables of the functions that run now. That is
@@ -660,7 +665,7 @@ dynamic_ref<E> children::dynamic(const dynamic_options& spec, const F& build) {
 
 template <class Made, class Arguments>
 detail::cell* children::add_keyed(const detail::actor_type& type, const group_options& spec,
-                                  Arguments arguments) {
+                                  Arguments arguments, const detail::memory_class* memory) {
   constexpr const detail::factory_type& made_by =
       detail::factory_type_of<Made, detail::keyed_setup, Arguments>;
   std::uint32_t always = 0;
@@ -669,7 +674,7 @@ detail::cell* children::add_keyed(const detail::actor_type& type, const group_op
   constexpr bool is_queue = detail::is_queue_partition<typename Made::actor_class>;
   const detail::keyed_setup setup = prepare_keyed(type, made_by, spec, always, alone, is_queue);
   detail::factory<Made, detail::keyed_setup, Arguments> factory{{setup, std::move(arguments)}};
-  return add_keyed_cell(type, {&made_by, &factory}, spec, setup);
+  return add_keyed_cell(type, {&made_by, &factory}, spec, setup, memory);
 }
 
 template <class Made, class Last>

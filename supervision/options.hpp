@@ -132,6 +132,10 @@ struct group_options {
   /// For a singleton or a keyed group. Each node's builder gives its own value, and the available
   /// nodes with the lowest one run the group.
   std::uint32_t rank = 0;
+  /// For a group of `in_memory` actors: a changed state is written to the store after this time,
+  /// and restored after a crash or the loss of its node. 10 ms to 24 h; 0: there are no
+  /// checkpoints.
+  std::chrono::milliseconds checkpoint{0};
 };
 
 /// The retries, circuit breaker and rate limits in front of an actor, for `children::guard`.

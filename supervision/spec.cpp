@@ -182,6 +182,8 @@ result<void> validate(const group_options& spec) {
                    std::to_string(most_actors));
   if (!within(spec.passivate_after, milliseconds{100}))
     return invalid(group + range("`passivate_after`", spec.passivate_after, milliseconds{100}));
+  if (spec.checkpoint.count() != 0 && !within(spec.checkpoint, milliseconds{10}))
+    return invalid(group + range("`checkpoint`", spec.checkpoint, milliseconds{10}));
   if (spec.child.restart == restart::temporary)
     return invalid(group +
                    "its replicas are temporary, but a replica that ends is always restarted: make "

@@ -220,8 +220,8 @@ if(COPPICE_EXAMPLES)
     cmake_path(GET script STEM name)
     example_test(${name} ${script})
   endforeach()
-  foreach(name access bad_requests bank booking chaos deployments devices fleet https pods scaling
-               settings stock stores streams unit_user wrappers)
+  foreach(name access bad_requests bank booking chaos deployments devices fleet https in_memory pods
+               scaling settings stock stores streams unit_user wrappers)
     example_test(${name}_test ${harness} ${CMAKE_CURRENT_SOURCE_DIR}/examples/${name}.py)
   endforeach()
   foreach(scenario leak backlog)  # each waits for five minutes

@@ -36,6 +36,8 @@ class attachment;
 class ownership;
 class pending_replies;
 class reserve_share;
+class state_watcher;
+class timer_queue;
 class work_tracker;
 struct arrival_node;
 struct cell_diagnostics;
@@ -44,6 +46,7 @@ struct extras;
 struct held_work;
 struct leftover;
 struct mailbox_shedding;
+struct moving_timer;
 struct node_queue;
 struct timer_key;
 struct turn;
@@ -143,6 +146,17 @@ struct waiting {
   trace_span* span = nullptr;  ///< current during `resume`; kept alive by the continuation
   void (*resume)(waiting& w) = nullptr;  ///< a continuation's body
   void (*discard)(waiting& w) noexcept = nullptr;  ///< deletes a continuation
+};
+
+/// Awaits a wait that the runtime itself completes.
+struct wait_awaiter {
+  waiting* awaited;
+  bool await_ready() const noexcept { return awaited->complete; }
+  template <class P>
+  void await_suspend(std::coroutine_handle<P> h) const noexcept {
+    awaited->suspend(h.promise());
+  }
+  void await_resume() const noexcept {}
 };
 
 /// Names a timer of one incarnation. A default one names none.
@@ -346,8 +360,14 @@ class cell {
   /// messages. It then takes no further message until `thaw`.
   bool freeze(bool is_due) noexcept;
   bool are_ticks_held() const noexcept;
-  /// The transfer of this actor's key takes `state` to its successor; see `inherited_state`.
-  void leave_state(std::string state);
+  /// Null ends the calls.
+  void watch_state(state_watcher* watcher);
+  timer_queue& timers();
+  /// Sets a timer that a handler of a predecessor has set, and owns its event.
+  void adopt_timer(const moving_timer& x, node* (*copy)(const node*));
+  bool has_turn() const noexcept { return turns_ != nullptr; }
+  /// Whether a hook, or the handler of an event that is not interleaved, has yet to return.
+  bool has_exclusive_turn() const noexcept;
   void thaw() noexcept { is_frozen_ = false; }
   /// For how long a child that this actor stops now may handle its waiting messages.
   tick mailbox_time_for(tick shutdown_of_child) const noexcept;

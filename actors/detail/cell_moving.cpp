@@ -8,6 +8,7 @@
 #include <coppice/actors/detail/payload_hash.hpp>
 #include <coppice/actors/log.hpp>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 #include <vector>
@@ -187,8 +188,24 @@ bool cell::freeze(bool is_due) noexcept {
   return is_frozen_ && !answers && !commits;
 }
 
-void cell::leave_state(std::string state) {
-  if (has_group_mark(hands_back)) kept_leftover().state = std::move(state);
+void cell::watch_state(state_watcher* watcher) { more().watcher = watcher; }
+
+timer_queue& cell::timers() { return more().timers; }
+
+/// An overdue periodic timer fires at once, and keeps its phase.
+void cell::adopt_timer(const moving_timer& x, node* (*copy)(const node*)) {
+  const tick late = std::max<tick>(now() - x.at, 0);
+  const tick at = std::max<tick>(x.at + late - (x.period > 0 ? late % x.period : 0), 1);
+  more().timers.arm(x.name, at, x.period, x.event, x.period > 0 ? copy : nullptr);
+  update_has_timers();
+  want_wake(std::max(at, now() + 1));
+}
+
+bool cell::has_exclusive_turn() const noexcept {
+  for (const turn* t = turns_; t; t = t->next)
+    if (!t->envelope || !type_->is_interleaved || !type_->is_interleaved(t->envelope->type->event))
+      return true;
+  return false;
 }
 
 /// The handlers and continuations see a timeout, so that they end before `stopping` runs. A durable

@@ -21,6 +21,7 @@
 #include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/postponed_messages_private.hpp>
 #include <coppice/actors/detail/relation_set_private.hpp>
+#include <coppice/actors/detail/state_watcher.hpp>
 #include <coppice/actors/detail/timer_queue.hpp>
 
 #include <array>
@@ -180,6 +181,7 @@ struct extras : pool_allocated {
   std::unique_ptr<mailbox_shedding> shedding;  ///< set before the first `cell::sheds`, and kept
   std::unique_ptr<held_work> held;
   std::unique_ptr<attachment> attachments;
+  state_watcher* watcher = nullptr;
   std::unique_ptr<cell_diagnostics> diagnostics;  ///< set before `has_diagnostics_`, and kept
   std::unique_ptr<ownership> owned;  ///< set before `cell::has_ownership`, and kept
   std::unique_ptr<postponed_messages> postponed;  ///< set before `cell::has_postponed`, and kept

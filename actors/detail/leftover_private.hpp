@@ -4,8 +4,6 @@
 #include <coppice/actors/detail/control_node.hpp>
 #include <coppice/actors/detail/timer_queue.hpp>
 
-#include <optional>
-#include <string>
 #include <vector>
 
 namespace coppice::detail {
@@ -23,7 +21,6 @@ struct leftover final : control_node {
   static const node_type type_record;
 
   node* messages = nullptr;  ///< the chain of those that it has not begun, oldest first
-  std::optional<std::string> state;  ///< see `cell::leave_state`
   std::vector<moving_timer> timers;  ///< only of a durable actor
 };
 

@@ -34,6 +34,7 @@ timer_key timer_queue::arm(std::string_view name, tick at, tick period, node* ev
   s.copy = copy;
   s.fired = false;
   s.is_of_start = is_of_start;
+  has_changed_ = has_changed_ || !is_of_start;
   ++live_;
   periodic_ += period > 0;
   push_heap(index);
@@ -101,16 +102,19 @@ node* timer_queue::deliver(timer_key key) {
   return event;
 }
 
+std::vector<moving_timer> timer_queue::list_those_of_handlers() const {
+  std::vector<moving_timer> all;
+  // A periodic timer that has fired is armed again already, but its tick is still due.
+  for (const slot& s : slots_)
+    if (s.event && !s.is_of_start)
+      all.push_back({s.name ? *s.name : "", s.at - (s.fired ? s.period : 0), s.period, s.event});
+  return all;
+}
+
 std::vector<moving_timer> timer_queue::take_those_of_handlers() {
-  std::vector<moving_timer> taken;
-  for (std::uint32_t index = 0; index < slots_.size(); ++index) {
-    slot& s = slots_[index];
-    if (!s.event || s.is_of_start) continue;
-    // A periodic timer that has fired is armed again already, but its tick is still due.
-    taken.push_back({s.name ? *s.name : "", s.at - (s.fired ? s.period : 0), s.period,
-                     std::exchange(s.event, nullptr)});
-    retire(index);
-  }
+  std::vector<moving_timer> taken = list_those_of_handlers();
+  for (std::uint32_t index = 0; index < slots_.size(); ++index)
+    if (!slots_[index].is_of_start && std::exchange(slots_[index].event, nullptr)) retire(index);
   return taken;
 }
 
@@ -124,6 +128,7 @@ void timer_queue::retire(std::uint32_t index) noexcept {
   if (s.position != nowhere) remove_from_heap(s.position);
   if (s.event) destroy(std::exchange(s.event, nullptr));
   if (s.name) names_.erase(names_.find(*std::exchange(s.name, nullptr)));
+  has_changed_ = has_changed_ || !s.is_of_start;
   ++s.generation;
   free_.push_back(index);
   --live_;

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include <coppice/actors/detail/cell.hpp>
@@ -52,8 +53,12 @@ class timer_queue {
   const event_type* event_of(timer_key key) noexcept;
 
   bool is_periodic(timer_key key) noexcept { return find(key) && slots_[key.slot].period > 0; }
-  /// Removes the timers that handlers have set. The caller owns their events.
+  /// The timers that handlers have set.
+  std::vector<moving_timer> list_those_of_handlers() const;
+  /// Removes them. The caller owns their events.
   std::vector<moving_timer> take_those_of_handlers();
+  /// Whether one of them was set or has ended since the last call.
+  bool take_change() noexcept { return std::exchange(has_changed_, false); }
 
   std::size_t size() const noexcept { return live_; }
   bool has_one_time() const noexcept { return live_ > periodic_; }
@@ -86,6 +91,7 @@ class timer_queue {
   std::vector<std::uint32_t> heap_;
   std::unordered_map<std::string, timer_key> names_;
   std::size_t live_ = 0, periodic_ = 0;
+  bool has_changed_ = false;
 };
 
 }  // namespace coppice::detail

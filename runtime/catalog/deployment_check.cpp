@@ -73,6 +73,13 @@ void check_coexistence(const build_description& running, const build_description
       found.warnings.insert("during the restart, the old nodes refuse " + why);
     else found.prevents_rollback.insert(why);
   }
+  for (const auto& [path, type] : running.in_memory) {
+    if (!next.in_memory.contains(path)) continue;
+    if (std::string why = why_immovable(path, running, next); !why.empty())
+      found.unreadable.insert(std::move(why));
+    else if (const std::string back = why_immovable(path, next, running); !back.empty())
+      found.prevents_rollback.insert(*found.cannot_move_back.insert(back).first);
+  }
   for (const auto& [id, identity] : next.indexes) {
     const bool is_new = !running.indexes.contains(id);
     if (is_new || running.indexes.at(id) != identity)
@@ -101,6 +108,15 @@ void check_served(const planned_deployment& plan, deployment_findings& found) {
         std::ranges::none_of(plan.next, serves) && std::ranges::none_of(plan.staying, serves))
       found.unserved.insert(subject_of(entry, entry.event));
   }
+}
+
+void check_in_memory_groups(const planned_deployment& plan, deployment_findings& found) {
+  for (const build_description& running : plan.running)
+    for (const auto& group : running.in_memory) {
+      const auto has_it = [&](const auto& build) { return build.in_memory.contains(group.first); };
+      if (std::ranges::none_of(plan.next, has_it) && std::ranges::none_of(plan.staying, has_it))
+        found.unserved.insert("the in-memory state of " + group.first);
+    }
 }
 
 /// By the shape of each type that has versions, and its oldest version.
@@ -177,6 +193,7 @@ deployment_findings check_deployment(planned_deployment plan) {
     check_old_versions(plan, next, found);
   }
   if (plan.knows_all_nodes) check_served(plan, found);
+  if (plan.knows_all_nodes) check_in_memory_groups(plan, found);
   return found;
 }
 

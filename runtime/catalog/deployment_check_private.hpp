@@ -26,6 +26,7 @@ struct deployment_findings {
   std::set<std::string> warnings{};
   std::set<std::string> unserved{};
   std::set<std::string> prevents_rollback{};
+  std::set<std::string> cannot_move_back{};  ///< those of them that are in memory
   std::set<std::string> old_versions{};  ///< whether their types can be deleted
   std::set<std::string> unchecked{};
 };

@@ -142,6 +142,8 @@ build_description describe_build(core& home) {
       if (!use.of->event.starts_with("coppice."))
         build.types.push_back(declare(id, use, of.is_served));
   }
+  for (const auto& [path, group] : durable_registry::of(home).in_memory_groups())
+    build.in_memory[path] = declare({}, {data_role::state, group.state}, true);
   for (const event_type* const event : context_of(home).named_events()) {
     const std::string name{event->wire_name};
     if (name.starts_with("coppice.")) continue;
@@ -226,6 +228,15 @@ std::string why_unreadable(const catalog_entry& entry, const build_description& 
     return {};
   return subject_of(entry, entry.event) +
          ": the build does not accept that event; keep it until none is left";
+}
+
+std::string why_immovable(const std::string& path, const build_description& from,
+                          const build_description& to) {
+  catalog_entry written = from.in_memory.at(path).written;
+  written.role = data_role::remote_event;  // like an event, it may lose fields
+  const std::string why = conflict_of(written, to.in_memory.at(path), {});
+  return why.empty() ? why
+                     : "the in-memory state of " + escaped(path, escape_style::line) + ": " + why;
 }
 
 bool is_dropped_event(const catalog_entry& entry, const build_description& build) {

@@ -30,6 +30,7 @@ struct build_description {
   std::map<std::string, key_definitions> keys{};  ///< by keyed group
   /// Only in a program's description of itself.
   std::optional<std::vector<declared_group>> groups{};
+  std::map<std::string, declared_type> in_memory{};  ///< the states of such groups, by path
 };
 
 /// The reply to `GET /api/catalog`, and a program's description of itself.
@@ -63,6 +64,9 @@ const declared_type* reader_of(const catalog_entry& entry, const build_descripti
 /// does not have its group.
 std::string why_unreadable(const catalog_entry& entry, const build_description& build,
                            const stored_schemas& stored);
+/// The same for the in-memory state of a group that both builds have.
+std::string why_immovable(const std::string& path, const build_description& from,
+                          const build_description& to);
 /// Whether the entry is of messages or reminders in the store whose event the build no longer
 /// accepts. The catalog cannot tell whether any are left: it lists the event while nodes accept it.
 bool is_dropped_event(const catalog_entry& entry, const build_description& build);

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/durable/detail/key_definition.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
+#include <coppice/supervision/detail/key_definition.hpp>
 
 #include <cstdint>
 #include <set>

@@ -30,8 +30,8 @@ constexpr std::chrono::milliseconds edit_timeout{3'000};
 
 /// Nothing: there is nothing to erase.
 std::optional<store::change> erasure_of(const erase_record& which, const store::record& found,
-                                        const receiver& group, const group_rows& rows,
-                                        std::uint64_t stamp, collection_ledger& erased) {
+                                        bool is_keyed, const group_rows& rows, std::uint64_t stamp,
+                                        collection_ledger& erased) {
   dedup_table table;
   const auto record = parse_record(found.value, table);
   if (record && record->erased && table.outbox.reminders.empty()) return std::nullopt;
@@ -40,6 +40,7 @@ std::optional<store::change> erasure_of(const erase_record& which, const store::
     erasure.pieces.push_back(
         {reminder_key(which.group, x.due, x.nonce, erasure.key.substr(2)), {}});
   erased = std::exchange(table.collections, {});
+  table.checkpoint.clear();
   for (store::piece& row : reply_table{erasure.key, table.replies}.before_commit({}, false))
     erasure.pieces.push_back(std::move(row));
   // An index whose row cannot be found is left out of the mark, and so is filled again.
@@ -50,7 +51,7 @@ std::optional<store::change> erasure_of(const erase_record& which, const store::
     if (row && !row->empty()) erasure.pieces.push_back({*row, {}});
   }
   erasure.pieces.push_back(mark.as_row(which.group));
-  const bool may_expire = group.what == receiver::kind::keyed && !table.has_unacknowledged();
+  const bool may_expire = is_keyed && !table.has_unacknowledged();
   std::vector<std::byte> buffer;
   erasure.value =
       encode_record(table, {nullptr, nullptr, nullptr, nullptr, *rows.state, false},
@@ -127,14 +128,15 @@ class record_editor_actor final : public actor<convert_records, refresh_catalog,
     const auto rows = registry_.rows_of(request.group);
     if (!rows) co_return error{errc::invalid, "rows are erased with their key: name its group"};
     const receiver_ptr group = registry_.receiver_named(request.group);
+    const bool is_keyed = !group || group->what == receiver::kind::keyed;
     erased_rows erased{request.group, request.actor, {}};
-    for (int attempt = 0; group && attempt < max_edit_attempts; ++attempt) {
+    for (int attempt = 0; attempt < max_edit_attempts; ++attempt) {
       auto reading =
           ask(store_, store::look{actor_record_key(request.group, request.actor)}, edit_timeout);
       const auto found = co_await reading;
       if (!found) co_return found.error();
       auto erasure =
-          erasure_of(request, *found, *group, *rows, registry_.unique_id(), erased.heads);
+          erasure_of(request, *found, is_keyed, *rows, registry_.unique_id(), erased.heads);
       if (!erasure && attempt == 0) co_return error{errc::not_found, "the key has no state"};
       if (!erasure) co_return done{};
       auto writing = ask(store_, std::move(*erasure), edit_timeout);
@@ -282,6 +284,9 @@ void reload_actor(core& home, const std::string& group, const std::string& key) 
   if (const receiver_ptr known = registry.receiver_named(group);
       known && registry.state_type_of(group))
     known->address->send(new event_node<reopen>({key, true}));
+  for (const auto& [path, each] : registry.in_memory_groups())
+    if (each.has_checkpoints && each.address->id() == group)
+      each.address->send(new event_node<reopen>({key, true}));
 }
 
 }  // namespace coppice::detail

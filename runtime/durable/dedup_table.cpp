@@ -156,7 +156,7 @@ void dedup_table::write(writer& to, std::string_view names) const {
   };
   const bool has_nameless = !names.empty() || appended_at != 0;
   to.array(all_.size() + commits.size() + has_nameless + (outbox.counter != 0) +
-           outbox.reminders.size() + collections.size() + requests.size());
+           outbox.reminders.size() + collections.size() + requests.size() + !checkpoint.empty());
   for (const caller& c : all_) write_entry(c, {});
   commits.for_each([&](const commit_id& x) { write_entry({"@", x.writer, 0, x.number}, {}); });
   if (outbox.counter != 0) write_entry({"#", outbox.counter}, {});
@@ -170,6 +170,7 @@ void dedup_table::write(writer& to, std::string_view names) const {
                 {});
   for (const auto& [origin, saved] : requests)
     write_entry({'?' + origin, static_cast<std::uint64_t>(saved.expiry)}, row_value(saved.counts));
+  if (!checkpoint.empty()) write_entry({"!"}, checkpoint);
   entry nameless{{}, static_cast<std::uint64_t>(appended_at)};
   if (has_nameless) write_entry(nameless, names);
 }
@@ -183,12 +184,15 @@ bool dedup_table::read(reader& from, std::string& names, std::vector<std::byte>*
   commits = {};
   collections.clear();
   requests.clear();
+  checkpoint.clear();
   appended_at = 0;
   for (entry& e : stored) {
     if (e.node.empty()) {
       names = std::move(e.names);
       appended_at = static_cast<std::int64_t>(e.last);
       if (attachment && !e.answers.empty()) *attachment = std::move(e.answers.front().bytes);
+    } else if (e.node == "!") {
+      checkpoint = std::move(e.names);
     } else if (e.node == "@") {
       commits.add({e.last, e.commit});
     } else if (e.node.starts_with('?')) {

@@ -96,20 +96,6 @@ namespace detail {
 template <class E>
 inline constexpr bool is_interleaved_event = bare<E>::interleaved;
 
-template <class State>
-state_codec codec_for(State& state, bool allows_stale_reads) {
-  return {&state,
-          &encode_erased<State>,
-          [](void* x, reader& from) { return detail::decode(from, *static_cast<State*>(x)); },
-          &try_decode_state<State>,
-          schema_of<State>(),
-          allows_stale_reads,
-          [](void* x) noexcept {
-            std::destroy_at(static_cast<State*>(x));
-            ::new (x) State();
-          }};
-}
-
 /// The schema of the reply to `event`. Null unless it is one of `Es`, and a request with a name.
 template <class... Es>
 const schema* reply_schema_among([[maybe_unused]] const event_type& event) {

@@ -69,6 +69,10 @@ void durable_turns::declare(cell& group, const group_options& spec, bool is_sing
                          .idempotency_ttl = spec.idempotency_ttl});
 }
 
+void durable_turns::declare_keys(const cell& group, key_definitions keys) {
+  durable_registry::of(group.home()).set_keys(std::string{group.id()}, std::move(keys));
+}
+
 dispatch_result durable_turns::end(persister& k, node* x, cell& here) {
   const bool may_be_replayed = k.has_effects() || k.is_turn_refused() || is_one_way_request(*x);
   if (!may_be_replayed || !x->type->counted()) {

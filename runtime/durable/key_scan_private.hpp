@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/durable/key_listing.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 
 #include <optional>
 #include <string>

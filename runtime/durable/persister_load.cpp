@@ -89,6 +89,7 @@ std::optional<store::look> persister::take_record(const store::record& found) {
     const std::string removed = removed_fields_key(group_id());
     return store::look{place_->record, 1, removed, removed + '\0'};
   }
+  dedup_.checkpoint.clear();  // the class may have been an `in_memory` one
   resolve_last_commit(record ? &dedup_.commits : nullptr, found.version);
   if (const result<void> decoded = record ? decode_record(*record, found) : record.error();
       !decoded) {

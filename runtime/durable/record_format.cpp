@@ -70,12 +70,15 @@ result<preserved_fields> read_state(const stored_record& record, const state_cod
   if (!why.empty()) return error{errc::invalid, std::move(why)};
   std::shared_ptr<unknown_fields> preserved;
   const std::string& readable = into.own.readable().shape;
-  if (!is_own && has_unknown_parts(readable, stored.shape)) {
+  // A state in a transfer has no record to remain in, so it rather loses the fields that cannot be
+  // kept. The bytes of a ref are valid only in their page.
+  if (!is_own && has_unknown_parts(readable, stored.shape) &&
+      !(into.refs && stored.shape.contains('r'))) {
     auto found = unknown_fields::extract(stored, record.state, into.own);
-    if (!found) return found.error();
-    preserved = std::make_shared<unknown_fields>(std::move(*found));
+    if (found) preserved = std::make_shared<unknown_fields>(std::move(*found));
+    else if (!into.refs) return found.error();
   }
-  reader fields{record.state, most_state_bytes};
+  reader fields{record.state, most_state_bytes, into.refs};
   if (!into.decode(into.state, fields) || !fields.at_end())
     return error{errc::invalid,
                  fields.failure() ? fields.failure() : "it has trailing bytes after the state"};
@@ -141,7 +144,7 @@ bool restore_state(std::span<const std::byte> encoded, const state_codec& into) 
 }
 
 const char* encode_state(const state_codec& from, std::vector<std::byte>& into) {
-  writer to{into};
+  writer to{into, from.refs};
   from.encode(from.state, to);
   return to.failure();
 }
@@ -178,6 +181,7 @@ result<std::string> encode_record(const dedup_table& table, const state_codec& s
   else if (given) to.raw(*given);
   else if (const char* const why = encode_state(state, buffer))
     return exceeded(lasting_limit::service, why);
+  if (state.refs) return text_of(buffer);  // the receiver of a transfer checks it
   const std::span<const std::byte> fields = std::span{buffer}.subspan(state_at);
   std::size_t size = buffer.size() - header_bytes;
   if (size > most_record_bytes && has_versions(as.shape)) size = largest_form_size(fields);

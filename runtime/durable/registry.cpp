@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/durable/background_work_private.hpp>
 #include <coppice/runtime/durable/key_sweeper_private.hpp>
+#include <coppice/runtime/durable/memory/in_memory_groups_private.hpp>
 #include <coppice/runtime/durable/rows/group_rows_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/durable/stored_refs_private.hpp>
@@ -27,6 +28,7 @@ durable_registry::durable_registry()
 
 void durable_registry::use_store(core& home, std::function<store::address()> open) {
   open_store = std::move(open);
+  serve_in_memory_groups(home);
   context_of(home).open_request_ids = [this] { return open_store && open_store(); };
 }
 
@@ -77,9 +79,9 @@ void durable_registry::add_event(const std::string& id, const schema& event) {
   groups_.at(id).types.events.push_back({data_role::message, &event});
 }
 
-void durable_registry::add_key(const std::string& id, key_definition key) {
+void durable_registry::set_keys(const std::string& id, key_definitions keys) {
   const std::lock_guard lock{mutex_};
-  groups_.at(id).types.keys.push_back(std::move(key));
+  groups_.at(id).types.keys = std::move(keys);
 }
 
 std::map<std::string, stored_types> durable_registry::all_types() const {
@@ -132,6 +134,17 @@ std::vector<std::string> durable_registry::inspectable_groups() const {
     if (group.types.state.own) ids.push_back(id);
   for (const auto& [id, at] : indexes_) ids.push_back(id);
   return ids;
+}
+
+void durable_registry::declare_in_memory(cell& group, const schema& state, bool has_checkpoints) {
+  memory_group declared{cell_ptr{&group}, &state, has_checkpoints};  // then the earlier one
+  const std::lock_guard lock{mutex_};
+  std::swap(in_memory_[group.path()], declared);
+}
+
+std::map<std::string, memory_group> durable_registry::in_memory_groups() const {
+  const std::lock_guard lock{mutex_};
+  return in_memory_;
 }
 
 void durable_registry::declare_rows(std::shared_ptr<const group_rows> rows) {

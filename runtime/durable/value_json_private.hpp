@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 
 #include <string>
 #include <string_view>

@@ -3,12 +3,12 @@
 
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
-#include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
 #include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/activity/caller_private.hpp>
 #include <coppice/runtime/queue/activity/results_private.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <memory>

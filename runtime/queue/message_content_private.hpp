@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/queue/detail/event_block.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 
 #include <cstdint>
 #include <optional>

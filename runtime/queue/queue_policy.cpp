@@ -2,8 +2,8 @@
 #include <coppice/runtime/queue/queue_policy_private.hpp>
 
 #include <coppice/runtime/durable/detail/registry.hpp>
-#include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>

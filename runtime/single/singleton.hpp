@@ -121,7 +121,10 @@ class leased_actor final : public lease_holder {
     }
     made_ = true;
     T& object = *std::launder(reinterpret_cast<T*>(&place_));
-    if constexpr (requires { object.started(); }) {
+    if constexpr (in_memory_actor<T>) {
+      auto own = T::memory_turns::start(object);
+      co_await own;
+    } else if constexpr (requires { object.started(); }) {
       if constexpr (is_task<decltype(object.started())>) {
         auto own = object.started();
         co_await own;
@@ -154,7 +157,7 @@ class single_group final : public keyed_group {
 
   single_group(const keyed_setup& setup, argument_list<As...> arguments)
       : keyed_group(
-            setup, is_durable, &make, [](cell&) {}, timer_codecs_of<T>()),
+            setup, is_durable, &make, [](cell&) {}, timer_codecs_of<T>(), memory_class_of<T>()),
         arguments_(std::move(arguments)) {}
 
   static group_options fitted(const cell& parent, group_options spec) {
@@ -174,8 +177,12 @@ class single_group final : public keyed_group {
       self.start_keyed(key, actor_type_of<T>, {&made_by::record, &with_place});
     } else {
       static constexpr actor_type type = leased_actor<T, As...>::describe();
-      factory<leased_actor<T, As...>, As...> plain{self.arguments_};
-      self.start_keyed(key, type, {&factory_type_of<leased_actor<T, As...>, As...>, &plain});
+      if constexpr (in_memory_actor<T>) {
+        self.template start_in_memory<T, leased_actor<T, As...>>(key, type, self.arguments_);
+      } else {
+        factory<leased_actor<T, As...>, As...> plain{self.arguments_};
+        self.start_keyed(key, type, {&factory_type_of<leased_actor<T, As...>, As...>, &plain});
+      }
     }
   }
 

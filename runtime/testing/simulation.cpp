@@ -8,6 +8,7 @@
 #include <coppice/runtime/cluster/cluster_private.hpp>
 #include <coppice/runtime/cluster/group_roles_private.hpp>
 #include <coppice/runtime/cluster/stop_sequence_private.hpp>
+#include <coppice/runtime/durable/memory/in_memory_groups_private.hpp>
 #include <coppice/runtime/testing/network_private.hpp>
 #include <coppice/runtime/testing/timeline_private.hpp>
 
@@ -348,6 +349,7 @@ struct simulation::implementation {
         std::make_unique<simulated_node::implementation::carrier>(n, *net));
     for (const auto& report : n.saved_reports)
       cluster_shell_access::of(*n.cluster).crashes().add(report, true);
+    coppice::detail::serve_in_memory_groups(coppice::detail::core_of(n.executor->system()));
     if (options.on_start) options.on_start(*nodes[i]);
     n.executor->run_until_idle();
     log_unknown_roles(i);

@@ -253,16 +253,7 @@ class supervisor
   /// A wait of unknown length that the shell itself ends: for the start of all children, or for
   /// the end of the last.
   struct gate : detail::waiting {
-    auto make_awaiter() noexcept { return awaiter{this}; }
-    struct awaiter {
-      gate* awaited;
-      bool await_ready() const noexcept { return awaited->complete; }
-      template <class P>
-      void await_suspend(std::coroutine_handle<P> h) const noexcept {
-        awaited->suspend(h.promise());
-      }
-      void await_resume() const noexcept {}
-    };
+    auto make_awaiter() noexcept { return detail::wait_awaiter{this}; }
   };
   struct alarm : detail::waiting {
     supervisor* owner = nullptr;

@@ -7,6 +7,7 @@
 #include <coppice/actors/log.hpp>
 #include <coppice/supervision/groups/key_buffer_private.hpp>
 #include <coppice/supervision/groups/lease_news_private.hpp>
+#include <coppice/supervision/groups/memory_states_private.hpp>
 
 #include <algorithm>
 #include <map>
@@ -191,6 +192,20 @@ void keyed_group::router::review_keys(bool is_scan_due) {
   // If a key and a singleton called each other in `stopping`, neither would have a successor.
   moves_.advance(context_.departing_singletons == 0 ||
                  now() - drained_at_ >= singleton_head_start_ms);
+  const std::uint64_t settled =
+      rules().is_settled() && hold_ == group_hold::none ? rules().view() : 0;
+  if (std::exchange(recovered_view_, settled) != settled && settled != 0 && group_.memory_ &&
+      !leaving_)
+    group_.memory_->recover();
+}
+
+bool keyed_group::router::may_recover(const std::string& key) {
+  return rules().is_settled() && hold_ == group_hold::none && serves(key);
+}
+
+/// That host has not known this node, and may have run its keys meanwhile.
+void keyed_group::router::on_new_session() {
+  if (group_.memory_) group_.memory_->check_all();
 }
 
 /// Also for a singleton, whose one partition its own review has started.
@@ -269,6 +284,7 @@ void keyed_group::router::count_departing_singleton(bool is_departing) {
 }
 
 void keyed_group::router::review_singleton() {
+  if (group_.memory_) group_.memory_->await_predecessor(rules().is_listed_elsewhere(singleton_key));
   if (proven_at_ > now()) schedule_scan(proven_at_ - now());
   else if (std::exchange(proven_at_, 0) != 0) rules().on_started(now());
   if (const auto due = failures_.due(); due && now() < *due) {

@@ -7,6 +7,7 @@
 #include <coppice/actors/detail/workload_private.hpp>
 #include <coppice/supervision/groups/key_buffer_private.hpp>
 #include <coppice/supervision/groups/key_router_private.hpp>
+#include <coppice/supervision/groups/memory_states_private.hpp>
 
 #include <algorithm>
 
@@ -116,11 +117,15 @@ tick keyed_group::key_moves::next_due() const {
 }
 
 /// Whether the actor should become idle now, and has somewhere to go.
-bool keyed_group::key_moves::may_leave(const move& m) const {
-  const placement& known = placed_.rules();
+bool keyed_group::key_moves::may_leave(const known_move& known) const {
+  const auto& [key, m] = known;
+  const placement& placed = placed_.rules();
   if (group_.router_->is_held_back()) return true;
+  if (m.refused_in != 0 && m.refused_in == placed.view() && !is_out_of_time() &&
+      group_.holds_state(key))
+    return false;
   // A singleton may have to free its lease for a node that this one does not reach.
-  if (now() < m.from || (!known.has_successor() && !group_.limits_.alone)) return false;
+  if (now() < m.from || (!placed.has_successor() && !group_.limits_.alone)) return false;
   if (m.is_listed || m.due != 0 || group_.router_->is_durable()) return true;
   // A sender that cannot reach the owner uses this second instance.
   return group_.router_->is_drained();
@@ -153,10 +158,11 @@ bool keyed_group::key_moves::look_at(known_move& known, bool may_end) {
     incarnation_ref::post_to_address(*e.actor,
                                      [actor = e.actor.get()]() noexcept { actor->thaw(); });
     if (m.is_listed) set_listing(known, key_listing::gone);
+    if (group_.memory_) group_.memory_->on_settled(key);
     --actors_;
     return false;
   }
-  const bool leaves = m.must_go || (is_foreign && may_leave(m));
+  const bool leaves = m.must_go || (is_foreign && may_leave(known));
   if (leaves &&
       (is_out_of_time() || group_.router_->is_held_back() || !context.rules.wait_until_idle ||
        (group_.limits_.alone && group_.router_->is_singleton_down())))
@@ -231,14 +237,11 @@ bool keyed_group::key_moves::on_ended(entry& e, leftover* left) {
   move& m = found->second;
   if (m.stages.is_running()) stop(*found, e, false);
   m.has_ended = true;
+  m.asked_at = e.asked_at;
   --actors_;
   key_buffer& kept = group_.buffer_of(*e.key);
   kept.is_kept = true;
   if (!left) return true;
-  if (left->state && m.is_listed) {
-    if (m.start.empty()) m.start.push_back({.kind = moved_kind::start, .at = e.asked_at});
-    m.start.front().name = std::move(*left->state);
-  }
   for (moving_timer& each : left->timers) {
     node* const event = std::exchange(each.event, nullptr);
     if (codec_for(*event->type->event).event)
@@ -259,6 +262,10 @@ void keyed_group::key_moves::transfer_if_ready(known_move& known) {
   const fault_switches& switches = context_of(*group_.cell_).rules;
   moving_items all = std::move(m.start), dropped;
   all.splice(all.end(), group_.take_buffer(key));
+  // There is at most one start, and it comes first, because it carries the state.
+  const auto is_start = [](const moving_item& x) { return x.kind == moved_kind::start; };
+  if (all.remove_if(is_start) > 0 || (group_.memory_ && group_.memory_->has_cargo(key)))
+    all.push_front({.kind = moved_kind::start, .at = m.asked_at});
   for (auto next = all.begin(); next != all.end();) {
     const auto each = next++;
     if (each->kind != moved_kind::message) continue;
@@ -284,7 +291,9 @@ void keyed_group::key_moves::transfer_if_ready(known_move& known) {
 }
 
 std::optional<std::uint32_t> keyed_group::key_moves::destination_of(const std::string& key) {
-  if (group_.all_.contains(key)) return placement::here;  // a singleton has come back
+  const move& m = all_.at(key);
+  if (group_.all_.contains(key) || m.returns) return placement::here;  // a singleton may be back
+  if (now() < m.retry_at && !is_out_of_time()) return std::nullopt;
   const placement::destination to = rules().route_transfer(key, now());
   // Only to avoid their loss: if a claimant has to pass the messages on, later ones overtake them.
   if (to.what == placement::destination::kind::vacant && placed_.is_stop_near())
@@ -295,7 +304,7 @@ std::optional<std::uint32_t> keyed_group::key_moves::destination_of(const std::s
 }
 
 moving_codec keyed_group::key_moves::codec_for(const event_type& event) const {
-  return event.wire ? codec_of(event) : group_.timer_codec(event.type_name);
+  return event.wire ? codec_of(event) : find_codec(group_.timer_codecs_, event.type_name);
 }
 
 void keyed_group::key_moves::take_back(const std::string& key, moving_items all) {
@@ -303,10 +312,30 @@ void keyed_group::key_moves::take_back(const std::string& key, moving_items all)
   group_.flush(key);
 }
 
+/// A singleton cannot run here without the lease, so its state waits for the next holder.
+void keyed_group::key_moves::on_refused(const refused_state& x) {
+  move& m = all_.at(x.key);
+  const bool must_go = !m.is_listed || is_out_of_time() || group_.router_->is_held_back();
+  group_.memory_->on_refused(x.key, x.why, must_go);
+  if (must_go) return;
+  if (group_.limits_.alone) m.retry_at = now() + placement::settling_ms;
+  else m.returns = true;
+}
+
 void keyed_group::key_moves::on_transferred(const std::string& key) {
   const auto found = all_.find(key);
-  if (found->second.is_listed) set_listing(*found, key_listing::gone);
+  const bool returns = found->second.returns && group_.all_.contains(key);
+  if (found->second.is_listed && !returns) set_listing(*found, key_listing::gone);
   all_.erase(found);
+  if (returns) {
+    known_move& m = add(key);
+    m.second.is_listed = true;
+    m.second.refused_in = rules().view();
+    set_listing(m, key_listing::serving);
+  } else if (group_.memory_) {
+    if (group_.all_.contains(key)) group_.memory_->on_settled(key);
+    else group_.memory_->drop(key);
+  }
   group_.router_->on_key_left(key);
 }
 
@@ -318,7 +347,9 @@ void keyed_group::key_moves::describe(group_state& into) const {
     const std::string who = group_.limits_.alone ? "the singleton" : '\'' + id_of_key(key) + '\'';
     into.staying_examples.push_back(
         has_partitions() ? "partition " + key + " has running deliveries"
-                         : who + ' ' + std::string{name(workload_of(*group_.all_.at(key).actor))});
+        : m.refused_in != 0
+            ? who + " has a state that its next node cannot take"
+            : who + ' ' + std::string{name(workload_of(*group_.all_.at(key).actor))});
   }
 }
 

@@ -23,7 +23,7 @@ namespace coppice::detail {
 class keyed_group::key_moves final : transfers::owner {
  public:
   key_moves(keyed_group& of, placement_shell& placed)
-      : group_(of), placed_(placed), transfers_(*of.cell_, placed, *this) {}
+      : group_(of), placed_(placed), transfers_(*of.cell_, placed, *this, of.memory_.get()) {}
 
   /// Lists the key, unless it is listed already or is leaving.
   void list(const std::string& key);
@@ -59,6 +59,10 @@ class keyed_group::key_moves final : transfers::owner {
     bool is_asked = false;  ///< its actor is about to tell whether it is idle
     bool must_go = false;  ///< it may have seen its stop token, so it cannot stay
     bool has_ended = false, is_killed = false;
+    bool returns = false;  ///< its state was refused, so its actor starts here again
+    std::uint64_t refused_in = 0;  ///< the view in which that has happened
+    tick retry_at = 0;  ///< of a singleton's refused state
+    tick asked_at = 0;  ///< see `entry`
     moving_items start{};  ///< what precedes its messages
   };
   using known_move = std::pair<const std::string, move>;
@@ -73,7 +77,7 @@ class keyed_group::key_moves final : transfers::owner {
   void set_listing(known_move& m, key_listing as);
   bool look_at(known_move& m, bool may_end);
   bool is_out_of_time() const;
-  bool may_leave(const move& m) const;
+  bool may_leave(const known_move& known) const;
   void apply_pause(move& m, entry& e, bool may_pause);
   void ask_if_idle(known_move& m, entry& e, bool is_due);
   void stop(known_move& m, entry& e, bool is_forced);
@@ -83,6 +87,7 @@ class keyed_group::key_moves final : transfers::owner {
   moving_codec codec_for(const event_type& event) const override;
   void take_back(const std::string& key, moving_items all) override;
   void on_transferred(const std::string& key) override;
+  void on_refused(const refused_state& x) override;
 
   keyed_group& group_;
   placement_shell& placed_;

@@ -60,6 +60,8 @@ class keyed_group::router final : placement_shell::owner {
   bool serves(const std::string& key) { return rules().serves(key, now()); }
   /// For a message that any partition can handle.
   std::uint32_t choose_partition();
+  /// Whether this node may start the key from its checkpoint, without a message.
+  bool may_recover(const std::string& key);
   bool accepts_transfer(const std::string& key);
   /// Makes sure that an actor ends which a node with another view has used here.
   void note_forwarded(const std::string& key);
@@ -132,6 +134,7 @@ class keyed_group::router final : placement_shell::owner {
   placement_shell::stop_work prepare_stop() override;
   bool runs(const std::string& key) override;
   void on_duplicate(const std::string& key) override { moves_.on_duplicate(key); }
+  void on_new_session() override;
   void accept(std::string&& key, node* x, bool was_held);
   bool accepts(const std::string& key, bool is_request);
   void report_start(singleton_progress::outcome start);
@@ -173,6 +176,7 @@ class keyed_group::router final : placement_shell::owner {
   tick scan_at_ = 0;  ///< when to look for actors that run on the wrong node; zero: never
   tick review_at_ = 0;  ///< when to look at the moves again; zero: never
   std::uint64_t listed_view_ = 0;  ///< the last one whose foreign keys were listed
+  std::uint64_t recovered_view_ = 0;  ///< the last one in which checkpoints were looked for
   bool was_agreed_ = false, knew_hosts_ = false;  ///< at the last review
   std::minstd_rand random_;
   alarm alarm_;

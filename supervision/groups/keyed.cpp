@@ -14,6 +14,7 @@
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 #include <coppice/supervision/groups/key_buffer_private.hpp>
 #include <coppice/supervision/groups/lease_news_private.hpp>
+#include <coppice/supervision/groups/memory_states_private.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -54,18 +55,20 @@ keyed_setup::keyed_setup(keyed_setup&& other) noexcept = default;
 keyed_setup::~keyed_setup() = default;
 
 keyed_group::keyed_group(const keyed_setup& setup, bool durable, maker make, waker wake,
-                         std::span<const moving_codec> timers)
+                         std::span<const moving_codec> timers, const memory_class* memory)
     : supervisor(setup.place, setup.build),
       limits_(setup.limits),
       has_shards_(durable && context_of(*cell_).is_key_stalled),
       make_(make),
       wake_(wake),
       timer_codecs_(timers),
+      memory_(open_states(memory, setup)),
       router_(context_of(*cell_).nodes > 1 ? new router{*this, limits_.runs_here, durable}
                                            : nullptr) {
   alarm_.owner = this;
   alarm_.resume = [](waiting& w) { static_cast<alarm&>(w).owner->on_alarm(); };
-  if (limits_.always > 0 && !router_) send_reopen({});  // a router waits for the node list
+  // A router waits for the node list.
+  if ((limits_.always > 0 || memory_) && !router_) send_reopen({});
   if (limits_.always > 0) return;
   core& home = cell_->home();
   const memory_pressure from = durable ? memory_pressure::moderate : memory_pressure::high;
@@ -151,8 +154,9 @@ void keyed_group::serve(std::string&& key, node* x, bool was_held) {
     refuse(x, errc::limit,
            "the group has " + std::to_string(limits_.most) +
                " actors, the limit set by `capacity`, and all of them are busy or in use; "
-               "raise the limit, or let the actors cancel their timers and stop their children "
-               "when they no longer need them");
+               "raise the limit, or let the actors " +
+               (memory_ ? "`erase()` their state, " : "") +
+               "cancel their timers and stop their children when they no longer need them");
   }
 }
 
@@ -265,7 +269,7 @@ bool keyed_group::is_itself_idle(const entry& e) const {
 bool keyed_group::may_passivate(const entry& e, bool is_full) const {
   return is_itself_idle(e) && !detail::is_busy(*e.actor) && !e.actor->is_in_use() &&
          (e.actor->owned_count() == 0 || is_full) && !find_buffer(*e.key) &&
-         !(router_ && router_->is_moving(*e.key));
+         !(router_ && router_->is_moving(*e.key)) && !holds_state(*e.key);
 }
 
 /// Whether the actor has exited or was stopped, other than by passivation.
@@ -274,7 +278,10 @@ bool keyed_group::has_ended(const entry& e) {
 }
 
 void keyed_group::forget(entry& e) {
-  if (router_ && router_->is_moving(*e.key) && !e.leaving) return leave(e);
+  const bool is_moving = router_ && router_->is_moving(*e.key);
+  if (is_moving && !e.leaving) return leave(e);
+  // A stopping group deals with all its states at its end.
+  if (memory_ && !is_moving && cell_->state() == cell_state::running) memory_->drop(*e.key);
   if (by_index_[e.index] == &e) by_index_[e.index] = nullptr;
   by_age_.erase(e.place);
   all_.erase(all_.find(*e.key));
@@ -286,7 +293,7 @@ bool keyed_group::passivate_oldest(bool is_full) {
   std::size_t left = std::min<std::size_t>(most_looked_at, all_.size());
   for (std::size_t unseen = all_.size(); left > 0 && unseen > 0; --unseen) {
     entry& e = *by_age_.front();
-    if (has_ended(e)) return forget(e), true;
+    if (may_forget(e)) return forget(e), true;
     // A busy actor goes to the back as well, or those at the front would hide all idle ones.
     by_age_.splice(by_age_.end(), by_age_, e.place);
     e.asked_at = cell_->now();
@@ -309,7 +316,7 @@ bool keyed_group::has_memory_for(const std::string& key, const node& x) {
   for (int looked_at = 0; at != by_age_.end() && looked_at < most_looked_at; ++looked_at, ++at) {
     entry& e = **at;
     if (has_recent_state(*cell_, *e.actor, e.asked_at)) return false;
-    if (has_ended(e) || may_passivate(e)) break;
+    if (may_forget(e) || may_passivate(e)) break;
   }
   return passivate_oldest();
 }
@@ -325,7 +332,7 @@ void keyed_group::reclaim_memory() {
   for (auto at = by_age_.begin(); at != by_age_.end() && count < wanted;) {
     entry& e = **at++;
     if (has_recent_state(*cell_, *e.actor, e.asked_at)) break;
-    if (has_ended(e)) {
+    if (may_forget(e)) {
       forget(e);
     } else if (may_passivate(e) && (cell_->type().durable || e.actor->uses() <= e.uses)) {
       leave(e);
@@ -343,7 +350,7 @@ void keyed_group::on_alarm() {
   while (!by_age_.empty()) {
     entry& e = *by_age_.front();
     if (e.asked_at + limits_.idle.count() > cell_->now()) break;
-    if (has_ended(e)) {
+    if (may_forget(e)) {
       forget(e);
       continue;
     }
@@ -384,7 +391,8 @@ void keyed_group::on_left(entry& e, leftover* left) {
   const bool moves = router_ && router_->on_left(e, left);
   const bool stays =
       !moves && cell_->state() == cell_state::running &&
-      (limits_.always > 0 ? serves(key) : (left && left->messages) || find_buffer(key));
+      (holds_state(key) ||
+       (limits_.always > 0 ? serves(key) : (left && left->messages) || find_buffer(key)));
   if (!stays) {
     forget(e);
     if (!moves) drop_items(take_buffer(key), *cell_, dead_letter_reason::stopped);
@@ -478,7 +486,8 @@ void keyed_group::child_report(control_node& report) {
 }
 
 void keyed_group::on(const reopen& r) {
-  if (r.key.empty()) return start_always_on();
+  if (r.key.empty()) return limits_.always > 0 ? start_always_on() : memory_->recover();
+  if (r.is_record_changed && memory_) return memory_->check(r.key);
   const auto found = all_.find(r.key);
   if (found == all_.end()) return;
   entry& e = found->second;

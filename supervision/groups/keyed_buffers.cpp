@@ -9,6 +9,7 @@
 #include <coppice/actors/detail/ownership_private.hpp>
 #include <coppice/actors/detail/posted_call.hpp>
 #include <coppice/supervision/groups/key_router_private.hpp>
+#include <coppice/supervision/groups/memory_states_private.hpp>
 
 #include <algorithm>
 #include <utility>
@@ -99,7 +100,7 @@ void keyed_group::flush(const std::string& key) {
       return;
     moving_item x = held->take_first();
     if (x.kind == moved_kind::timer) {
-      const auto copy = timer_codec(name_in_transfer(*x.message->type->event)).copy;
+      const auto copy = find_codec(timer_codecs_, name_of_event(*x.message->type->event)).copy;
       arm_moved_timer(*e.actor, std::move(x), copy);
     } else if (x.message) {
       // The buffer has kept the order, whatever the request was waiting for when it was sent.
@@ -121,31 +122,12 @@ void keyed_group::expire_placeholders() {
 
 // ---- transfers ----------------------------------------------------------------------------------
 
-moving_codec keyed_group::timer_codec(std::string_view event) const {
-  const auto found = std::ranges::find_if(timer_codecs_, [event](const moving_codec& each) {
-    return each.event && name_in_transfer(*each.event) == event;
-  });
-  return found == timer_codecs_.end() ? moving_codec{} : *found;
-}
-
-std::string keyed_group::inherited_state(const cell& actor) {
-  auto& group = *static_cast<keyed_group*>(actor.parent()->object());
-  const std::lock_guard lock{group.states_mutex_};
-  auto found = group.states_.extract(std::string{actor.id()});
-  return found ? std::move(found.mapped()) : std::string{};
-}
-
 /// The caller flushes the key afterwards.
 void keyed_group::receive(const std::string& key, moving_item x) {
   key_buffer& held = buffer_of(key);
   held.placeholders_due = cell_->now() + placement::patience_ms;
   if (x.kind != moved_kind::start || held.is_kept) return held.add(std::move(x));
-  // An instance that runs here already keeps its own state.
   const bool is_new = !all_.contains(key);
-  if (is_new && !x.name.empty()) {
-    const std::lock_guard lock{states_mutex_};
-    states_[id_of_key(key)] = std::move(x.name);
-  }
   entry& e = *find_or_make(std::string{key}, true);
   // Moves must not prevent a passivation.
   if (is_new) e.asked_at = std::min(x.at, e.asked_at);
@@ -154,7 +136,7 @@ void keyed_group::receive(const std::string& key, moving_item x) {
   set_alarm();
 }
 
-result<done> keyed_group::on(const transfer_page& page) {
+result<transfer_receipt> keyed_group::on(const transfer_page& page) {
   const placement_member* const from = router_ ? router_->placed().sender() : nullptr;
   const auto is_accepted = [this](const transfer_item& x) {
     return is_valid_key(x.key) && router_->accepts_transfer(x.key);
@@ -163,8 +145,16 @@ result<done> keyed_group::on(const transfer_page& page) {
     return error_access::with(
         error{errc::moved, "this node does not take those keys from that one", path()},
         execution::refused);
+  transfer_receipt receipt;
+  ref_table refs{page.refs};
   for (auto next = page.items.begin(); next != page.items.end();) {
     const std::string& key = next->key;
+    const bool has_state = memory_ && next->kind == moved_kind::start;
+    if (const auto taken = has_state ? memory_->unpack(*next, refs) : result<void>{}; !taken) {
+      receipt.refused.push_back({key, taken.error().why()->what});
+      while (next != page.items.end() && next->key == key) ++next;
+      continue;
+    }
     // The first actor tells which events there are.
     if (actor_events_.empty() && next->kind != moved_kind::start)
       find_or_make(std::string{key}, true);
@@ -173,16 +163,16 @@ result<done> keyed_group::on(const transfer_page& page) {
       const bool is_request = next->kind == moved_kind::placeholder ||
                               (next->kind == moved_kind::message && next->number != 0);
       if (is_request && cell_->type().durable && context_of(*cell_).may_have_two_owners) continue;
-      moving_codec codec = timer_codec(next->event);
+      moving_codec codec = find_codec(timer_codecs_, next->event);
       for (const event_type* const each : actor_events_)
         if (next->kind == moved_kind::message && each->wire_name == next->event)
           codec = codec_of(*each);
-      if (auto x = unpack(*next, page, codec, *cell_)) receive(key, std::move(*x));
+      if (auto x = unpack(*next, refs, codec, *cell_)) receive(key, std::move(*x));
     }
     flush(key);
     router_->note_forwarded(key);
   }
-  return done{};
+  return receipt;
 }
 
 }  // namespace coppice::detail

@@ -102,6 +102,8 @@ class placement {
   bool serves(const std::string& key, tick now);
   /// Whether the key's actor on this node belongs elsewhere.
   bool is_foreign(std::string_view key, tick now);
+  /// Whether another host has the key's actor, or has yet to transfer what that has left.
+  bool is_listed_elsewhere(const std::string& key) const { return route_by_lists(key).has_value(); }
   /// Whether another node runs the singleton, and keeps it.
   bool is_outdone() const;
   /// Whether this group routes around that node, and has another that can serve its requests.

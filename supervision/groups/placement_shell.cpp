@@ -152,6 +152,7 @@ void placement_shell::on_report(question& answered) {
       if (each.as != key_listing::gone && router_.runs(each.key))
         rules_.reports().add_duplicate(answered.node, each.key);
   }
+  if (said.session != std::get<0>(before)) router_.on_new_session();
   const bool affects_all =
       before != std::tuple{said.session, said.knows_sender, rules_.routes_version()};
   router_.on_placement(affects_all || !report ? nullptr : &report->changes);

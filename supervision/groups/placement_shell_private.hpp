@@ -35,6 +35,8 @@ class placement_shell {
     virtual bool runs(const std::string&) { return false; }
     /// The owner of a key that this node lists has its own instance.
     virtual void on_duplicate(const std::string&) {}
+    /// A host has answered for the first time since it has met this node, or met it again.
+    virtual void on_new_session() {}
   };
 
   placement_shell(cell& group, owner& router, placement_kind kind, bool has_role);

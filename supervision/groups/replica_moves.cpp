@@ -67,21 +67,22 @@ std::optional<std::uint32_t> group::router::destination_of(const std::string& ke
   return nodes[number_in(key) % nodes.size()];
 }
 
-result<done> group::router::on_transfer(const transfer_page& page) {
+result<transfer_receipt> group::router::on_transfer(const transfer_page& page) {
   const placement_member* const from = placed_.sender();
   if (!from || !from->has_role || copies() == 0 || collecting_)
     return error_access::with(
         error{errc::moved, "this node takes no messages from that one", group_.path()},
         execution::refused);
+  ref_table refs{page.refs};
   for (const transfer_item& x : page.items) {
     moving_codec codec;
     for (const event_type* const each : replicas_.events())
       if (each->wire_name == x.event) codec = codec_of(*each);
-    if (const auto item = unpack(x, page, codec, *group_.cell_); item && item->message)
+    if (const auto item = unpack(x, refs, codec, *group_.cell_); item && item->message)
       if (!try_route(item->message, true))
         discard(item->message, dead_letter_reason::stopped, *group_.cell_);
   }
-  return done{};
+  return transfer_receipt{};
 }
 
 }  // namespace coppice::detail

@@ -43,7 +43,7 @@ class group::router final : placement_shell::owner, transfers::owner {
   void update_nodes(group_peers&& elsewhere);
   group_state state();
   placement_shell& placed() noexcept { return placed_; }
-  result<done> on_transfer(const transfer_page& page);
+  result<transfer_receipt> on_transfer(const transfer_page& page);
 
  private:
   struct alarm : waiting {

@@ -31,7 +31,7 @@ group_state group::on(const get_group_state&) { return router_->state(); }
 
 host_report group::on(const placement_check& check) { return router_->placed().on_check(check); }
 
-result<done> group::on(const transfer_page& page) { return router_->on_transfer(page); }
+result<transfer_receipt> group::on(const transfer_page& page) { return router_->on_transfer(page); }
 
 /// Calls the supervisor last, because that may destroy this object.
 void group::child_report(control_node& report) {

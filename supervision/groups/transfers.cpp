@@ -7,6 +7,7 @@
 #include <coppice/actors/detail/one_way_request.hpp>
 #include <coppice/actors/detail/shape_versions_private.hpp>
 #include <coppice/actors/log.hpp>
+#include <coppice/supervision/groups/memory_states_private.hpp>
 
 #include <algorithm>
 #include <array>
@@ -15,26 +16,6 @@
 namespace coppice::detail {
 
 namespace {
-
-/// The bytes of a ref mean something only to a session, so a page lists its refs by themselves.
-class ref_table final : public ref_port {
- public:
-  explicit ref_table(std::vector<ref<>> all) : refs(std::move(all)) {}
-
-  void write(writer& to, cell* target) override {
-    to.unsigned_integer(refs.size());
-    refs.push_back(detail_ref::make<ref<>>(target));
-  }
-  cell_ptr read(reader& from) override {
-    std::uint64_t index = 0;
-    if (from.unsigned_integer(index) && index < refs.size())
-      return cell_ptr{detail_ref::get(refs[index])};
-    from.fail("a ref is not in the page's list");
-    return {};
-  }
-
-  std::vector<ref<>> refs;
-};
 
 bool is_request(const moving_item& x) noexcept {
   return x.message && x.message->type->kind == node_kind::request;
@@ -72,9 +53,29 @@ class moved_sender final : public answer_sink {
 
 }  // namespace
 
+void ref_table::write(writer& to, cell* target) {
+  to.unsigned_integer(refs.size());
+  refs.push_back(detail_ref::make<ref<>>(target));
+}
+
+cell_ptr ref_table::read(reader& from) {
+  std::uint64_t index = 0;
+  if (from.unsigned_integer(index) && index < refs.size())
+    return cell_ptr{detail_ref::get(refs[index])};
+  from.fail("a ref is not in the page's list");
+  return {};
+}
+
 moving_codec codec_of(const event_type& event) noexcept {
   if (!event.wire) return {};
   return {&event, event.wire->fields, event.wire->encode, event.wire->decode_event};
+}
+
+moving_codec find_codec(std::span<const moving_codec> all, std::string_view event) noexcept {
+  const auto found = std::ranges::find_if(all, [event](const moving_codec& each) {
+    return each.event && name_of_event(*each.event) == event;
+  });
+  return found == all.end() ? moving_codec{} : *found;
 }
 
 void drop_items(const moving_items& all, const cell& group, dead_letter_reason why) noexcept {
@@ -86,29 +87,34 @@ void drop_items(const moving_items& all, const cell& group, dead_letter_reason w
   }
 }
 
-std::optional<moving_item> unpack(const transfer_item& x, const transfer_page& page,
-                                  const moving_codec& codec, cell& group) {
-  const tick ms = std::clamp<tick>(x.ms, -longest_wait.count(), longest_wait.count());
-  moving_item made{x.kind, nullptr, x.name, group.now() + ms, x.number};
-  if (x.kind != moved_kind::message && x.kind != moved_kind::timer) return made;
-  if (codec.event && !cannot_read(codec.fields().shape, x.shape, true) &&
-      explain_moved_field({x.shape, x.names}, codec.fields()).empty()) {
-    const trace_scope scope{
-        group.home().traces->resume(unpack_context(x.trace), span_kind::server)};
-    ref_table table{x.shape.contains('r') ? page.refs : std::vector<ref<>>{}};
-    reader from = bounded_reader(x.fields, &table);
-    made.message = codec.decode(from);
+node* decode_moved(const moving_codec& codec, stored_schema as, std::span<const std::byte> fields,
+                   ref_port* refs, const cell& group) {
+  if (codec.event && !cannot_read(codec.fields().shape, as.shape, true) &&
+      explain_moved_field(as, codec.fields()).empty()) {
+    reader from = bounded_reader(fields, refs);
+    if (node* const x = codec.decode(from)) return x;
   }
-  if (made.message && x.kind == moved_kind::message && x.number != 0) {
-    request* const carrier = new one_way_request{made.message, group.now()};
-    carrier->from(new moved_sender{x.name, x.number, group});
-    return moving_item{.message = carrier};
-  }
-  if (made.message) return made;
   group.home().dead(
       dead_letter_reason::unknown_event, codec.event, &group,
       "the build of its previous node has written it in a form that this one cannot read");
-  return std::nullopt;
+  return nullptr;
+}
+
+std::optional<moving_item> unpack(const transfer_item& x, ref_port& refs, const moving_codec& codec,
+                                  cell& group) {
+  const tick ms = std::clamp<tick>(x.ms, -longest_wait.count(), longest_wait.count());
+  moving_item made{x.kind, nullptr, x.name, group.now() + ms, x.number};
+  if (x.kind != moved_kind::message && x.kind != moved_kind::timer) return made;
+  {
+    const trace_scope scope{
+        group.home().traces->resume(unpack_context(x.trace), span_kind::server)};
+    made.message = decode_moved(codec, {x.shape, x.names}, x.fields, &refs, group);
+  }
+  if (!made.message) return std::nullopt;
+  if (x.kind != moved_kind::message || x.number == 0) return made;
+  request* const carrier = new one_way_request{made.message, group.now()};
+  carrier->from(new moved_sender{x.name, x.number, group});
+  return moving_item{.message = carrier};
 }
 
 transfers::~transfers() {
@@ -187,7 +193,9 @@ std::size_t transfers::pack(const std::string& key, moving_items& from, moving_i
   while (!from.empty() && bytes < room) {
     const moving_item& x = from.front();
     transfer_item item{x.kind, key, x.name, x.at - group_.now(), x.number};
-    if (x.message && has_caller(*x.message)) {
+    if (x.kind == moved_kind::start && states_) {
+      states_->pack(item, table);
+    } else if (x.message && has_caller(*x.message)) {
       const auto& asked = *static_cast<const request*>(x.message);
       const call_mark* const mark = asked.mark();
       item = {moved_kind::placeholder, key, std::string{mark->from}, asked.until - group_.now(),
@@ -202,7 +210,7 @@ std::size_t transfers::pack(const std::string& key, moving_items& from, moving_i
         item.name = mark.from;
         item.number = mark.number;
       }
-      item.event = name_in_transfer(*codec.event);
+      item.event = name_of_event(*codec.event);
       item.shape = codec.fields().shape;
       item.names = codec.fields().names;
       if (const trace_span* const span = span_of(*x.message); span && span->has_context()) {
@@ -220,24 +228,38 @@ std::size_t transfers::pack(const std::string& key, moving_items& from, moving_i
   return bytes;
 }
 
-/// A page that may have arrived is not sent again, because its messages would run twice.
+/// Of a page that may have arrived, only the starts are sent again. Its messages would run twice.
 void transfers::on_answer(route& from) {
   const bool has_arrived = from.answer && !from.answer->failed();
   const bool is_refused = from.answer && !has_arrived && !from.answer->may_have_run();
   const bool is_too_large = from.answer && from.answer->status == errc::limit;
+  const transfer_receipt receipt =
+      has_arrived ? std::move(static_cast<request_node<transfer_page>*>(from.answer)->reply)
+                  : transfer_receipt{};
   drop_answer(from);
   const bool is_one_item = from.sent.size() == 1 && from.sent.front().second.size() == 1;
-  if (is_too_large && !is_one_item) page_bytes_ = std::max<std::size_t>(page_bytes_ / 2, 1);
+  if (is_too_large)
+    page_bytes_ = is_one_item ? max_page_bytes : std::max<std::size_t>(page_bytes_ / 2, 1);
+  auto refusal = receipt.refused.begin();  // they are in the page's order
   for (auto& [key, sent] : std::exchange(from.sent, {})) {
-    if (is_refused && !(is_too_large && is_one_item)) {
-      all_.at(key).splice(all_.at(key).begin(), sent);
+    moving_items& unsent = all_.at(key);
+    const bool has_start = sent.front().kind == moved_kind::start;
+    const bool is_state_refused = refusal != receipt.refused.end() && refusal->key == key;
+    const bool is_culprit = is_too_large && is_one_item;
+    if (is_state_refused || (is_refused && (!is_culprit || (has_start && states_)))) {
+      unsent.splice(unsent.begin(), sent);
+      if (has_start && states_) states_->on_unsent(key, is_culprit);
+      if (is_state_refused) owner_.on_refused(*refusal++);
       unrouted_.push_back(std::move(key));
       continue;
     }
+    const bool repeats_start = has_start && !has_arrived && !is_refused;
+    if (repeats_start) unsent.splice(unsent.begin(), sent, sent.begin());
     if (has_arrived) std::ranges::for_each(sent, confirm);
     drop_items(sent, group_,
                is_refused ? dead_letter_reason::overflow : dead_letter_reason::unconfirmed);
-    assign(std::move(key));
+    if (repeats_start) unrouted_.push_back(std::move(key));
+    else assign(std::move(key));
   }
   if (!is_refused)
     for (auto& [node, to] : routes_) send_page(to);

@@ -11,12 +11,26 @@
 #include <list>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
 
 namespace coppice::detail {
+
+class memory_states;
+
+/// The bytes of a ref mean something only to a session, so a page lists its refs by themselves.
+class ref_table final : public ref_port {
+ public:
+  explicit ref_table(std::vector<ref<>> all) : refs(std::move(all)) {}
+
+  void write(writer& to, cell* target) override;
+  cell_ptr read(reader& from) override;
+
+  std::vector<ref<>> refs;
+};
 
 /// Something that waits for a key's next actor. The list that it is in owns `message`.
 struct moving_item {
@@ -29,16 +43,17 @@ struct moving_item {
 using moving_items = std::list<moving_item>;
 
 moving_codec codec_of(const event_type& event) noexcept;
-/// The name by which a transfer identifies an event.
-inline std::string_view name_in_transfer(const event_type& event) noexcept {
-  return event.wire ? event.wire_name : event.type_name;
-}
+/// By `name_of_event`. Empty if there is none.
+moving_codec find_codec(std::span<const moving_codec> all, std::string_view event) noexcept;
 /// Returns requests to their senders, and makes all else dead letters of `group`.
 void drop_items(const moving_items& all, const cell& group, dead_letter_reason why) noexcept;
+/// Null if this build cannot read the event, which is then a dead letter of `group`.
+node* decode_moved(const moving_codec& codec, stored_schema as, std::span<const std::byte> fields,
+                   ref_port* refs, const cell& group);
 /// The item as this node holds it. Empty if its event is a dead letter here. `codec`: of that
 /// event.
-std::optional<moving_item> unpack(const transfer_item& x, const transfer_page& page,
-                                  const moving_codec& codec, cell& group);
+std::optional<moving_item> unpack(const transfer_item& x, ref_port& refs, const moving_codec& codec,
+                                  cell& group);
 
 /// Sends what a group's departed actors have left to other hosts, in pages. One page is in flight
 /// to each host, and each page goes to where its keys belong at that time. A request stays until
@@ -54,10 +69,12 @@ class transfers {
     /// The destination is this node.
     virtual void take_back(const std::string& key, moving_items all) = 0;
     virtual void on_transferred(const std::string& key) = 0;
+    /// The destination cannot take the key's state, and has taken nothing else of it.
+    virtual void on_refused(const refused_state&) {}
   };
 
-  transfers(cell& group, placement_shell& placed, owner& of)
-      : group_(group), placed_(placed), owner_(of) {}
+  transfers(cell& group, placement_shell& placed, owner& of, memory_states* states = nullptr)
+      : group_(group), placed_(placed), owner_(of), states_(states) {}
   transfers(const transfers&) = delete;
   transfers& operator=(const transfers&) = delete;
   ~transfers();
@@ -88,10 +105,12 @@ class transfers {
   cell& group_;
   placement_shell& placed_;
   owner& owner_;
+  memory_states* const states_;
   std::unordered_map<std::string, moving_items> all_;  ///< what has not been sent
   std::vector<std::string> unrouted_;
   std::map<std::uint32_t, route> routes_;
-  std::size_t page_bytes_ = std::size_t{256} << 10;  ///< halved until a page fits into a message
+  static constexpr std::size_t max_page_bytes = std::size_t{256} << 10;
+  std::size_t page_bytes_ = max_page_bytes;  ///< halved until a page fits into a message
 };
 
 }  // namespace coppice::detail

@@ -967,4 +967,27 @@ struct sender : actor<opened> {
   ref<charge> to;
 };
 
+#elif CASE == 108
+// expect: this member of an in_memory actor's state cannot be encoded
+// expect also: open_handles
+// expect also: a pointer cannot leave the process
+struct lobby_state {
+  int count;
+  std::vector<int*> open_handles;
+};
+struct lobby : in_memory<lobby_state, opened> {};
+
+#elif CASE == 109
+// expect: the timers of an in_memory actor travel with its state
+struct lobby : in_memory<reserved, opened> {
+  void on(const opened&) { send_after(1s, opened{}); }
+};
+
+#elif CASE == 110
+// expect: add it with `keyed` or `singleton`
+struct lobby : in_memory<reserved, opened> {
+  void on(const opened&) {}
+};
+void mistake(children& c) { c.replicas<lobby>({.id = "lobbies"}); }
+
 #endif

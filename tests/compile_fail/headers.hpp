@@ -30,5 +30,6 @@
 #include <coppice/runtime/queue/topic.hpp>
 #include <coppice/runtime/tcp/connect.hpp>
 #include <coppice/supervision/children.hpp>
+#include <coppice/supervision/in_memory.hpp>
 #include <coppice/supervision/spawn_child.hpp>
 #include <coppice/supervision/spawn_subtree.hpp>

@@ -31,6 +31,7 @@ struct layout {
   millis store_latency{1};
   std::size_t bytes_per_ms = testing::simulated_network{}.bandwidth;
   bool has_relays = true;
+  std::size_t message_bytes = wire::limits{}.message_bytes;
 };
 
 struct no_record {};
@@ -97,6 +98,7 @@ class cluster_with : public Record {
   }
   void end_load() { has_load_ = false; }
 
+  testing::memory_store& store() { return store_; }
   millis now() const { return std::chrono::duration_cast<millis>(run.now()); }
   /// Of all processes so far.
   std::uint64_t dead_letters() {
@@ -116,6 +118,7 @@ class cluster_with : public Record {
   }
   testing::simulation_options simulated() {
     testing::simulation_options all{.seed = layout_.seed, .nodes = {}};
+    all.limits.message_bytes = layout_.message_bytes;
     all.network.has_relays = layout_.has_relays;
     for (std::size_t i = 0; i <= spare(); ++i) {
       const std::string& node = all.nodes.emplace_back("node-" + std::to_string(i));

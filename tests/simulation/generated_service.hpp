@@ -39,13 +39,13 @@ class service : public environment {
     });
     return added;
   }
-  /// Reads the committed state of every durable actor into the ledger.
+  /// Reads the state of every durable and in-memory actor into the ledger.
   void audit(std::size_t from) {
     using question = coppice::testing::executor::question<get_history>;
     std::vector<std::pair<std::string, question>> asked;
     run.run_on(from, [&](coppice::testing::simulated_node& n) {
       for (std::size_t i = 0; i < plan.groups.size(); ++i)
-        for (std::size_t k = 0; plan.groups[i].is_durable() && k < plan.groups[i].keys; ++k) {
+        for (std::size_t k = 0; plan.groups[i].keeps_history() && k < plan.groups[i].keys; ++k) {
           const get_history request{'k' + std::to_string(k)};
           asked.emplace_back(plan.groups[i].id + '/' + request.id,
                              n.run().begin_ask(refs[from][i].histories, request, 60s));
@@ -113,11 +113,16 @@ class service : public environment {
     const coppice::group_options spec{.id = group.id,
                                       .role = "host",
                                       .replicas = group.replicas,
-                                      .max_in_flight = group.max_in_flight};
+                                      .max_in_flight = group.max_in_flight,
+                                      .checkpoint = group.checkpoint};
     const auto plain = [](const auto& to) { return group_refs{to, to, to, to}; };
     const auto durable = [](const auto& to) {
       return group_refs{.notes = to, .works = to, .histories = to};
     };
+    const auto in_memory = [](const auto& to) { return group_refs{to, to, to, to, {}, to}; };
+    if (group.is_in_memory && group.is_singleton())
+      return in_memory(top.singleton<memory_actor>(spec, at));
+    if (group.is_in_memory) return in_memory(top.keyed<memory_actor>(spec, at));
     switch (group.of) {
       case kind::plain_keys: return plain(top.keyed<plain_actor>(spec, at));
       case kind::plain_singleton: return plain(top.singleton<plain_actor>(spec, at));

@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // A seed generates a service, its cluster and its load. Nodes then join, are drained, stop and
 // restart, but nothing fails. The ledger must find no lost, repeated or reordered message, no
-// failed request, no second instance and no dead letter.
+// failed request, no second instance, no dead letter and no lost change of a state.
 #include "generated_service.hpp"
 #include "seeds.hpp"
 
 using namespace generated;
 
 namespace {
+
+enum class operations : std::uint8_t { none, changes, changes_and_kill };
 
 /// Plays the operator and the clients of one service.
 class scenario {
@@ -18,8 +20,8 @@ class scenario {
     };
   }
 
-  /// Without `has_changes`, the nodes that start first just keep running.
-  const ledger& play(bool has_changes) {
+  const ledger& play(operations what) {
+    const bool has_changes = what != operations::none;
     run_.start();
     run_.advance_until([this] { return run_.all_up() && !open_callers().empty(); }, 10s);
     run_.advance(random_.up_to(1s));
@@ -31,6 +33,7 @@ class scenario {
       else last_change_ = s_.now();
       run_.advance(random_.up_to(random_.one_in(3) ? 20ms : 1'200ms));
     }
+    if (what == operations::changes_and_kill) kill_a_host();
     if (!run_.advance_until([this] { return !is_changing(); }, 200s))
       s_.record.fault("a node does not stop", "after 200 s");
     run_.advance(500ms);
@@ -162,6 +165,14 @@ class scenario {
       if (may_stop(node)) return stop(node);
     }
   }
+  /// The other changes may still be going on.
+  void kill_a_host() {
+    const std::size_t node = s_.plan.callers + random_.below(nodes_.size() - s_.plan.callers);
+    if (!run_[node].running() || !may_leave(node)) return;
+    run_.end(node, random_.one_in(2) ? coppice::testing::crash::killed
+                                     : coppice::testing::crash::powered_off);
+    killed_ = {node, s_.now()};
+  }
   void restart_from(std::size_t node) {
     while (node < nodes_.size() && !may_stop(node)) ++node;
     is_restarting_ = node < nodes_.size();
@@ -198,7 +209,8 @@ class scenario {
     }
     for (std::size_t node = 0; node < nodes_.size(); ++node)
       if (run_[node].running()) s_.check_dead_letters(run_[node]);
-    s_.record.close();
+    if (killed_) s_.record.close_after_kill(killed_->first, killed_->second);
+    else s_.record.close();
   }
 
   service s_;
@@ -206,16 +218,17 @@ class scenario {
   random_source& random_ = s_.random;
   std::vector<node_state> nodes_;
   const message* last_backlog_request_ = nullptr;
+  std::optional<std::pair<std::size_t, millis>> killed_;
   millis last_change_{0};
   bool is_sending_ = true, is_restarting_ = false, has_restarted_ = false;
 };
 
-void check_seeds(const seeds& all, bool has_changes) {
+void check_seeds(const seeds& all, operations what) {
   for (std::uint64_t seed = all.first; seed < all.end; ++seed) {
     scenario one{seed};
     std::string faults;
-    for (const auto& [what, found] : one.play(has_changes).findings())
-      faults += "\n  " + what + " x" + std::to_string(found.count) + ", first: " + found.first;
+    for (const auto& [fault, found] : one.play(what).findings())
+      faults += "\n  " + fault + " x" + std::to_string(found.count) + ", first: " + found.first;
     if (!faults.empty())
       FAIL_CHECK("seed " << seed << " (replay it with COPPICE_SEED=" << seed
                          << "): " << one.description() << faults);
@@ -226,17 +239,23 @@ void check_seeds(const seeds& all, bool has_changes) {
 
 TEST_CASE("a generated service loses no work in joins, drains, stops and rolling restarts" *
           seeds::suite()) {
-  check_seeds({20, 5'000}, true);
+  check_seeds({20, 5'000}, operations::changes);
+}
+
+TEST_CASE("after a kill, a generated service's checkpointed actors lose only their last period" *
+          seeds::suite()) {
+  check_seeds({10, 2'000}, operations::changes_and_kill);
 }
 
 TEST_CASE("a generated service loses work without any one rule of the hand-over") {
   using switches = coppice::detail::fault_switches;
   for (const planted_fault::rule off : {&switches::wait_until_idle, &switches::confirm_holds,
                                         &switches::keep_placeholders, &switches::transfer_messages})
-    CHECK(some_seed_fails_without(
-        off, [](std::uint64_t seed) { return !scenario{seed}.play(true).findings().empty(); }));
+    CHECK(some_seed_fails_without(off, [](std::uint64_t seed) {
+      return !scenario{seed}.play(operations::changes).findings().empty();
+    }));
 }
 
 TEST_CASE("the ledger finds no fault in a service whose nodes do not change" * seeds::suite()) {
-  check_seeds({3, 100}, false);
+  check_seeds({3, 100}, operations::none);
 }

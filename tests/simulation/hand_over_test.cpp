@@ -62,22 +62,6 @@ class cluster_with_keepers : public cluster_of_groups {
   ref<kept_request, blocking_job> keepers_;
 };
 
-/// Passes its count on to its successor.
-class traveller : public actor<job> {
- public:
-  explicit traveller(const place& at)
-      : node_(at.node), marks_(detail::keyed_group::inherited_state(*cell_)) {}
-  receipt on(const job&) {
-    marks_ += 'x';
-    return {.node = node_, .count = static_cast<int>(marks_.size())};
-  }
-  void stopping(const exit_reason&) { cell_->leave_state(marks_); }
-
- private:
-  const std::uint32_t node_;
-  std::string marks_;
-};
-
 class slow_stopper : public actor<> {
  public:
   task<> stopping(const exit_reason&) {
@@ -118,23 +102,6 @@ TEST_CASE("a group counts the keys that are too busy to move, and names three of
   CHECK(state.staying == 5);
   REQUIRE(state.staying_examples.size() == 3);
   CHECK(state.staying_examples[0].ends_with("' is in a handler, or waits for a reply"));
-}
-
-TEST_CASE("a transfer takes a key's state to its successor") {
-  const auto add = [](children& top, const group_options& spec, const place& at) -> ref<job> {
-    return top.keyed<traveller>(spec, at);
-  };
-  cluster_of_groups c{{.has_only_plain_keys = true, .add_plain_group = add}};
-  c.start();
-  for (int round = 1; round <= 6; ++round) {
-    for (int key = 0; key < 30; ++key)
-      CHECK(c.ask(0, plain_keys, {std::to_string(key)}).value().count == round);
-    const auto node = static_cast<std::size_t>(1 + (round % 3));
-    c.run.shut_down(node);
-    REQUIRE(c.run.advance_until([&] { return !c.run[node].running(); }, 5s));
-    c.run.start(node);
-    c.run.advance(round * 50ms);
-  }
 }
 
 TEST_CASE("a moving key finishes its job and its `stopping` before its successor starts") {

@@ -7,6 +7,7 @@
 #include <coppice/actors/postpone.hpp>
 #include <coppice/runtime/durable/durable.hpp>
 #include <coppice/supervision/actor_key.hpp>
+#include <coppice/supervision/in_memory.hpp>
 #include <coppice/supervision/spawn_child.hpp>
 
 #include <set>
@@ -62,11 +63,14 @@ struct timer_due {
 };
 /// Ends the postponing that a message has begun, or answers its slot.
 struct release_due {
+  static constexpr std::string_view name = "generated.release_due";
   std::size_t number = 0;
 };
-struct tick {};
+struct tick {
+  static constexpr std::string_view name = "generated.tick";
+};
 
-/// What a durable actor has committed.
+/// The state of a durable or in-memory actor.
 struct history {
   std::vector<std::size_t> handled, sent;
 };
@@ -252,7 +256,7 @@ class group_actor : public sender<Base> {
                                        .key = key_,
                                        .as = form::timer,
                                        .takes = x->takes,
-                                       .is_due = false});
+                                       .is_due = group_.is_in_memory});
       this->send_after(x->takes, timer_due{due.number});
     } else if (x->does == action::starts_ticking) {
       ticks_left_ = 4;
@@ -300,18 +304,22 @@ class assistant : public coppice::actor<work> {
   const std::size_t instance_;
 };
 
-class plain_actor final
-    : public group_actor<
-          coppice::actor<note, work, poll, deferrable, chore, timer_due, release_due, tick>> {
+/// A plain or an in-memory actor.
+template <class Base>
+class volatile_actor final : public group_actor<Base> {
+  using group_actor<Base>::at_, group_actor<Base>::record_, group_actor<Base>::in_,
+      group_actor<Base>::group_, group_actor<Base>::key_, group_actor<Base>::instance_;
+
  public:
-  explicit plain_actor(const site& at) : group_actor(at) {}
+  explicit volatile_actor(const site& at) : group_actor<Base>(at) {}
   task<> stopping(const coppice::exit_reason&) {
     if (group_.stopping == 0ms) co_return;
-    auto saving = pause(group_.stopping);
+    auto saving = this->pause(group_.stopping);
     co_await saving;
   }
 
-  using group_actor::on;
+  using group_actor<Base>::on;
+  history on(const get_history&) { return this->state(); }
   task<> on(const note& x) {
     auto handling = handle(x.number);
     co_await handling;
@@ -320,28 +328,33 @@ class plain_actor final
   task<done> on(const deferrable& x) { return handle(x.number); }
   task<done> on(const chore& x) { return handle(x.number); }
   void on(const poll& p, reply_slot<done> slot) {
-    const message& x = record_.deliver(p.number, instance_, !postponers_.empty());
+    const message& x = deliver(p.number);
     if (x.does == action::delegates_to_child)
       return coppice::delegate(*this, child(), work{x.key, x.number}, std::move(slot));
     slots_.emplace(x.number, std::move(slot));
     if (x.does == action::continues_after_reply)
-      request(next_message(x.depth + 1, true), [this, number = x.number] { release(number); });
+      this->request(this->next_message(x.depth + 1, true),
+                    [this, number = x.number] { release(number); });
     else arrange_release(x);
   }
-  void on(const timer_due& x) { record_.complete(record_.deliver(x.number, instance_).number); }
+  void on(const timer_due& x) { record_.complete(deliver(x.number).number); }
   void on(const release_due& x) { release(x.number); }
 
  private:
   const message& add_output(message x) override { return record_.add(std::move(x)); }
 
+  const message& deliver(std::size_t number) {
+    if constexpr (coppice::detail::in_memory_actor<Base>) this->change().handled.push_back(number);
+    return record_.deliver(number, instance_, !postponers_.empty());
+  }
   task<done> handle(std::size_t number) {
-    const message& x = record_.deliver(number, instance_, !postponers_.empty());
+    const message& x = deliver(number);
     if (x.does == action::sends_to_child) {
-      send(child(), work{x.key, number});
+      this->send(child(), work{x.key, number});
       co_return done{};
     }
     if (x.does == action::awaits_child) {
-      auto asked = ask(child(), work{x.key, number}, request_deadline);
+      auto asked = this->ask(child(), work{x.key, number}, request_deadline);
       const result<done> reply = co_await asked;
       if (!reply) record_.fault("a child's request failed", error_of(reply));
       co_return done{};
@@ -353,7 +366,7 @@ class plain_actor final
     } else if (x.does == action::releases) {
       release(x.releases);
     } else if (x.does != action::nothing) {
-      auto performing = perform(&x);
+      auto performing = this->perform(&x);
       co_await performing;
     }
     record_.complete(number);
@@ -361,7 +374,7 @@ class plain_actor final
   }
   void arrange_release(const message& x) {
     if (x.does == action::postpones_until_timer || x.does == action::keeps_slot_until_timer)
-      send_after(x.takes, release_due{x.number});
+      this->send_after(x.takes, release_due{x.number});
     else in_.release_later(x);
   }
   /// Finds nothing to release if the predecessor has moved before it had postponed any message.
@@ -374,7 +387,8 @@ class plain_actor final
   }
   const ref<work>& child() {
     if (!child_)
-      child_ = coppice::spawn_child<assistant>(*this, {}, at_, ref<note>{self()}, key_).value();
+      child_ =
+          coppice::spawn_child<assistant>(*this, {}, at_, ref<note>{this->self()}, key_).value();
     return child_;
   }
 
@@ -382,6 +396,11 @@ class plain_actor final
   std::set<std::size_t> postponers_;
   ref<work> child_;
 };
+
+using plain_actor = volatile_actor<
+    coppice::actor<note, work, poll, deferrable, chore, timer_due, release_due, tick>>;
+using memory_actor = volatile_actor<coppice::in_memory<history, note, work, poll, deferrable,
+                                                       get_history, timer_due, release_due, tick>>;
 
 class durable_actor final
     : public group_actor<coppice::durable<history, note, work, get_history, timer_due, tick>> {

@@ -182,10 +182,30 @@ class ledger {
       const std::string subject = x.as == form::timer ? "timer " : "";
       if (times > 1 || (!is_durable && x.deliveries > 1))
         fault(subject + "repeated" + suffix(x), describe(x));
+      if (plan_.groups[x.group].is_in_memory && x.commits != x.deliveries)
+        fault("change lost" + suffix(x), describe(x));
       if (!x.is_due) continue;
       if (!x.error.empty()) fault("request failed" + suffix(x), describe(x));
       else if (times == 0) fault(subject + "lost" + suffix(x), describe(x));
       else if (x.is_request && !x.replied) fault("no reply" + suffix(x), describe(x));
+    }
+  }
+  /// Replaces `close` and all earlier findings, if a node was killed at that time. A checkpoint is
+  /// due a period after a change, and waits for the running handler and the write in flight.
+  void close_after_kill(std::size_t node, millis at) {
+    std::erase_if(findings_, [](const auto& each) { return each.first != "audit failed"; });
+    for (const message& x : messages_) {
+      const group_plan& group = plan_.groups[x.group];
+      if (group.checkpoint == 0ms || x.commits > 0 || x.deliveries == 0) continue;
+      millis due = *x.delivered + group.checkpoint;
+      for (const millis period_end = due; const message& other : messages_)
+        if (other.group == x.group && other.key == x.key && other.delivered &&
+            *other.delivered <= period_end + (6 * plan_.store_latency))
+          due = std::max(due, other.completed.value_or(at));
+      const millis writing = group.stopping + (6 * (plan_.store_latency + plan_.link_delay)) + 10ms;
+      if (*x.delivered > at || due + writing < at)
+        fault("change lost" + suffix(x),
+              describe(x) + "; node-" + std::to_string(node) + " was killed " + time_of(at));
     }
   }
 

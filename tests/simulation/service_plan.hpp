@@ -52,7 +52,10 @@ struct group_plan {
   std::size_t keys = 1;
   std::uint32_t replicas = 1, max_in_flight = 0;
   millis stopping{0};  ///< how long that hook of a plain actor takes
+  bool is_in_memory = false;  ///< plain keys or a plain singleton, with a state
+  millis checkpoint{0};
 
+  bool keeps_history() const { return is_durable() || is_in_memory; }
   bool is_durable() const { return of == kind::durable_keys || of == kind::durable_singleton; }
   bool is_singleton() const { return of >= kind::plain_singleton; }
   bool has_one_instance() const { return of == kind::plain_keys || of == kind::plain_singleton; }
@@ -106,6 +109,11 @@ struct service_plan {
               : random.one_in(4) ? kind::plain_keys
                                  : static_cast<kind>(random.below(names.size()));
     made.id = names.at(static_cast<std::size_t>(made.of)) + ('-' + std::to_string(groups.size()));
+    if (made.has_one_instance() && !random.one_in(3)) {
+      made.is_in_memory = true;
+      if (random.one_in(2)) made.checkpoint = 10ms + random.up_to(500ms);
+      made.id.replace(0, made.id.find('-'), made.checkpoint > 0ms ? "checkpointed" : "in-memory");
+    }
     if (has_queue) {
       const bool lacks_key = made.of == kind::replicas && random.one_in(2);
       made.queue = lacks_key ? queueing::without_key : queueing::by_key;

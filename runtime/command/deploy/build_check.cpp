@@ -238,7 +238,7 @@ std::set<std::string> build_check::rollback_obstacles(const std::vector<std::str
   if (is_foreseen) return {};
   const detail::catalog_report now = read_stored_schemas(config_, up_, up_.survey().rows, scans_);
   if (!now.failure.empty()) return found_.prevents_rollback;
-  std::set<std::string> all;
+  std::set<std::string> all = found_.cannot_move_back;
   for (const std::string& node : nodes) {
     if (previous_.contains(node)) {
       all.merge(newly_unreadable(plan_.stored, now.stored, previous_.at(node)));

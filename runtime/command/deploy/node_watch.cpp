@@ -70,7 +70,10 @@ std::string node_watch::judge_traffic(const std::string& node, const std::vector
 std::string node_watch::judge_restarted_nodes(const cluster_counters& now,
                                               evidence_level needed) const {
   for (const auto& [node, counters] : now) {
-    if (!incarnations_.contains(node)) continue;
+    const bool is_restarted = incarnations_.contains(node);
+    if (std::string lost = judge_states(baseline_, node, counters, is_restarted); !lost.empty())
+      return lost;
+    if (!is_restarted) continue;
     std::string failures = judge_starts(baseline_, counters, needed);
     if (failures.empty()) failures = judge_messages(baseline_, counters, needed);
     if (!failures.empty()) return ("since " + node).append(" was restarted, ").append(failures);

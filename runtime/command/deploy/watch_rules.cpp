@@ -125,6 +125,7 @@ watched_counters read_counters(std::string_view metrics) {
     if (name == "coppice_failures_total") failures[first_label(line)] = value;
     if (name == "coppice_consumer_requests_crashed_total") found.crashed_requests = value;
     if (name == "coppice_unreadable_messages_total") found.unreadable = value;
+    if (name == "coppice_refused_states_total") found.refused_states += value;
     if (name == "coppice_failing_starts") found.failing_starts[first_label(line)] = value;
   }
   found.crashes = failures[std::string{traits_of(detail::failure_type::crash).name}];
@@ -192,6 +193,14 @@ std::string judge_messages(const watch_baseline& before, const watched_counters&
   if (now.unreadable < (expected > 0 ? fewest_failures(needed) + 4 * expected : 1)) return {};
   return rounded(now.unreadable) +
          " deliveries have failed because its build cannot read their messages";
+}
+
+std::string judge_states(const watch_baseline& before, const std::string& node,
+                         const watched_counters& now, bool is_restarted) {
+  const bool has_earlier = !is_restarted && before.lifetime.contains(node);
+  if (now.refused_states <= (has_earlier ? before.lifetime.at(node).refused_states : 0)) return {};
+  return "in-memory state could not move to " + node +
+         "; the log of its previous node has the keys";
 }
 
 std::string judge_starts(const watch_baseline& before, const watched_counters& now,

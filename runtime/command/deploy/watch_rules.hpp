@@ -28,6 +28,7 @@ struct watched_counters {
   double crashed_requests = 0;  ///< of the handlers of deliveries
   double unreadable = 0;  ///< deliveries whose messages its build cannot read
   outcome_counts connections{};  ///< the starts of the actors of its accepted TCP connections
+  double refused_states = 0;  ///< of `in_memory` actors. Not part of an increase.
 
   double traffic() const noexcept {
     return responses.all + deliveries.all + frames.all + connections.all;
@@ -64,6 +65,11 @@ std::string judge_failures(const watch_baseline& before, const cluster_counters&
 /// since it started.
 std::string judge_messages(const watch_baseline& before, const watched_counters& now,
                            evidence_level needed = evidence_level::proof);
+
+/// The evidence that in-memory state could not move to `node`, whose build may be the old one.
+/// `now`: its counters since it started.
+std::string judge_states(const watch_baseline& before, const std::string& node,
+                         const watched_counters& now, bool is_restarted);
 
 /// Names an actor or a group that fails to start on a restarted node, and did not fail anywhere
 /// before. Empty if there is none.

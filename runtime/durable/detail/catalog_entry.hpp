@@ -2,8 +2,8 @@
 #pragma once
 
 #include <coppice/runtime/durable/detail/collection.hpp>
-#include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 
 #include <array>
 #include <atomic>

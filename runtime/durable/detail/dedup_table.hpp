@@ -82,6 +82,8 @@ class dedup_table {
   saved_counts_by_origin requests;
   /// Stored in front of the record, by `encode_record`.
   recent_replies replies;
+  /// The `memory_header` of an `in_memory` actor. Stored as the entry `!`.
+  std::string checkpoint;
   /// Of a journal's entry, which is stored like a record. In milliseconds since 1970.
   std::int64_t appended_at = 0;
 

@@ -4,9 +4,9 @@
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/detail/one_way_request.hpp>
 #include <coppice/runtime/durable/detail/idempotency.hpp>
-#include <coppice/runtime/durable/detail/key_definition.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 #include <coppice/supervision/children.hpp>
+#include <coppice/supervision/detail/key_definition.hpp>
 
 #include <concepts>
 #include <memory>
@@ -93,7 +93,7 @@ struct durable_turns {
   static void declare(cell& group, const group_options& spec, bool is_singleton) {
     declare(group, spec, is_singleton, is_topic_partition<T>);
     if constexpr (!is_topic_partition<T>)
-      if (!is_singleton) T::template events<declared_keys>::add_to(group, spec.id);
+      if (!is_singleton) declare_keys(group, T::template events<declared_keys>::all());
   }
   template <class State, class... Es>
   static persister& persister_of(durable<State, Es...>& actor) noexcept {
@@ -207,6 +207,7 @@ struct durable_turns {
   };
   static void check(const cell& parent, const group_options& spec, const stored_types& stored);
   static void declare(cell& group, const group_options& spec, bool is_singleton, bool is_topic);
+  static void declare_keys(const cell& group, key_definitions keys);
   template <class State, class... Es>
   static state_type type_of_state(const durable<State, Es...>*) {
     return state_type_of<State>();

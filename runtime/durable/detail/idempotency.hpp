@@ -3,9 +3,9 @@
 
 #include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/actors/detail/portable_integer.hpp>
-#include <coppice/runtime/durable/detail/erased_value.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
-#include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/supervision/detail/erased_value.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 
 #include <concepts>
@@ -43,10 +43,6 @@ std::string idempotency_key_text(const Key& key) {
                   "std::optional of one");
     return key;
   }
-}
-
-inline std::string_view name_of_event(const event_type& event) {
-  return event.wire ? event.wire_name : event.type_name;
 }
 
 /// An event with an idempotency key, with its type erased.

@@ -4,7 +4,7 @@
 #include <coppice/actors/ask.hpp>
 #include <coppice/actors/result.hpp>
 #include <coppice/runtime/durable/detail/dedup_table.hpp>
-#include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/supervision/detail/state_codec.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -19,18 +19,6 @@
 namespace coppice::detail {
 
 class unknown_fields;
-
-/// Encodes and decodes one actor's state, whose type is erased.
-struct state_codec {
-  void* state;
-  void (*encode)(const void* state, writer& to);
-  bool (*decode)(void* state, reader& from);
-  /// Decodes into a temporary state.
-  bool (*try_decode)(reader& from);
-  const schema& own;
-  bool allows_stale_reads;  ///< a request may ask for the committed state
-  void (*reset)(void* state) = nullptr;  ///< to its default value
-};
 
 /// Fields that a newer build has appended. Null: this build knows all fields.
 using preserved_fields = std::shared_ptr<const unknown_fields>;
@@ -74,30 +62,6 @@ struct record_content {
 /// `buffer` is scratch space.
 result<std::string> encode_record(const dedup_table& table, const state_codec& state,
                                   const record_content& content, std::vector<std::byte>& buffer);
-
-/// A state's type, for code that has no actor.
-struct state_type {
-  const schema* own = nullptr;
-  /// Decodes a state and encodes it again. False: it cannot be decoded.
-  bool (*recode)(reader& from, writer& to) = nullptr;
-  bool (*try_decode)(reader& from) = nullptr;  ///< as in `state_codec`
-};
-template <class State>
-bool try_decode_state(reader& from) {
-  const scoped_delete<State> state{new State()};
-  return detail::decode(from, *state.object);
-}
-template <class State>
-state_type state_type_of() {
-  return {&schema_of<State>(),
-          [](reader& from, writer& to) {
-            const scoped_delete<State> state{new State()};
-            if (!detail::decode(from, *state.object)) return false;
-            detail::encode(to, *state.object);
-            return true;
-          },
-          &try_decode_state<State>};
-}
 
 /// False if `convert_record` would certainly return empty text.
 bool needs_conversion(std::string_view value, const schema& own);

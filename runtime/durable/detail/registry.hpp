@@ -3,10 +3,10 @@
 
 #include <coppice/actors/result.hpp>
 #include <coppice/runtime/durable/detail/catalog_entry.hpp>
-#include <coppice/runtime/durable/detail/key_definition.hpp>
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/store/detail/shard_set.hpp>
+#include <coppice/supervision/detail/key_definition.hpp>
 
 #include <atomic>
 #include <cstddef>
@@ -41,6 +41,13 @@ struct stored_types {
   key_definitions keys{};  ///< of a keyed group
   /// To requests from other nodes. A record keeps them, but the catalog does not list them.
   std::vector<schema_use> replies{};
+};
+
+/// A group of `in_memory` actors.
+struct memory_group {
+  cell_ptr address;
+  const schema* state = nullptr;
+  bool has_checkpoints = false;
 };
 
 /// The last record of a group that an actor could not read.
@@ -105,7 +112,7 @@ class durable_registry {
   /// For a queue, after its partitions were added.
   void add_event(const std::string& id, const schema& event);
   /// For a keyed group, after it was added.
-  void add_key(const std::string& id, key_definition key);
+  void set_keys(const std::string& id, key_definitions keys);
   /// By id.
   std::map<std::string, stored_types> all_types() const;
   /// The error lists the groups that can be inspected.
@@ -116,6 +123,11 @@ class durable_registry {
   std::map<std::string, unreadable_record> unreadable() const;
   /// The ids of the groups, journals, tables and indexes that can be inspected.
   std::vector<std::string> inspectable_groups() const;
+
+  /// Replaces an earlier group at its path.
+  void declare_in_memory(cell& group, const schema& state, bool has_checkpoints);
+  /// By path.
+  std::map<std::string, memory_group> in_memory_groups() const;
 
   /// Replaces the group's earlier ones, for the actors that are activated from now on.
   void declare_rows(std::shared_ptr<const group_rows> rows);
@@ -154,6 +166,7 @@ class durable_registry {
   std::map<std::string, entry> groups_;  ///< by id
   std::map<std::string, std::shared_ptr<const group_rows>, std::less<>> rows_;  ///< by group
   std::map<std::string, ref<>> indexes_;
+  std::map<std::string, memory_group> in_memory_;
   std::map<std::string, receiver_ptr> receivers_;  ///< by id
   std::map<const cell*, receiver_ptr> receivers_by_address_;
   std::map<std::string, std::shared_ptr<receiver_backlog>> backlogs_;  ///< by id

@@ -5,9 +5,9 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/event_codec.hpp>
 #include <coppice/actors/time.hpp>
-#include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/queue/delivery_failure_private.hpp>
 #include <coppice/runtime/queue/detail/broker_bridge.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
 

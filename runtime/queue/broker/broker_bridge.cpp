@@ -7,12 +7,12 @@
 #include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/detail/registry.hpp>
-#include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/admission_private.hpp>
 #include <coppice/runtime/queue/broker/broker_consumer_private.hpp>
 #include <coppice/runtime/queue/broker/ordered_window_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 
 #include <algorithm>
 #include <utility>

@@ -5,12 +5,12 @@
 
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/log.hpp>
-#include <coppice/runtime/durable/detail/schema.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/queue/broker/stream_owner_private.hpp>
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 
 #include <algorithm>
 #include <deque>

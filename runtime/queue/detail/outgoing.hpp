@@ -4,7 +4,7 @@
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/real_bits.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
-#include <coppice/runtime/durable/detail/schema.hpp>
+#include <coppice/supervision/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
 
 #include <chrono>

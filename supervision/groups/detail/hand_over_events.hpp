@@ -56,13 +56,20 @@ enum class moved_kind : std::uint8_t {
 struct transfer_item {
   moved_kind kind = moved_kind::start;
   std::string key{};
-  std::string name{};  ///< of a timer, or of a request's node; for a start, the state
+  std::string name{};  ///< of a timer, or of a request's node; for a start, why it lacks its state
   /// The time since the key's last message, or until the timer or the request is due.
   std::int64_t ms = 0;
   std::uint64_t number = 0;  ///< a timer's period, or a request's id
   std::string event{}, shape{}, trace{};
-  std::vector<std::byte> fields{};  ///< a ref in them is an index into the page's `refs`
+  /// For a start, the state of an `in_memory` actor. A ref is an index into the page's `refs`.
+  std::vector<std::byte> fields{};
   std::string names{};  ///< of the fields; see `stored_schema`
+};
+struct refused_state {
+  std::string key, why;
+};
+struct transfer_receipt {
+  std::vector<refused_state> refused{};  ///< the host has taken none of these keys' items
 };
 /// A part of what one host passes on to another.
 struct transfer_page {
@@ -70,11 +77,16 @@ struct transfer_page {
   std::vector<transfer_item> items;
   std::vector<ref<>> refs{};
   static constexpr auto priority = never_shed;
-  using reply = done;
+  using reply = transfer_receipt;
 };
 
 extern template struct wire_record<placement_check>;
 extern template struct wire_record<transfer_page>;
+
+/// The name by which a transfer or the store identifies an event.
+inline std::string_view name_of_event(const event_type& event) noexcept {
+  return event.wire ? event.wire_name : event.type_name;
+}
 
 /// How a transfer carries an event. A timer's event needs no `name` for that.
 struct moving_codec {

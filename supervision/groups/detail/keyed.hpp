@@ -15,7 +15,6 @@
 #include <functional>
 #include <list>
 #include <memory>
-#include <mutex>
 #include <span>
 #include <string>
 #include <string_view>
@@ -34,7 +33,9 @@ namespace coppice::detail {
 
 class key_buffer;
 class keyed_group;
+class memory_states;
 struct leftover;
+struct memory_class;
 struct moving_item;
 
 /// An event that can be routed to an actor `T` of a group, by the event's key or by `T::key_for`.
@@ -104,6 +105,7 @@ struct keyed_limits {
   bool alone = false;  ///< a singleton: the group's id determines its node
   bool queue = false;  ///< its actors are the partitions of a queue
   std::uint32_t rank = 0;  ///< this node's, see `group_options::rank`
+  std::chrono::milliseconds checkpoint{0};
 };
 
 /// What a keyed group is constructed from, besides the arguments of its actors.
@@ -133,16 +135,20 @@ class keyed_group : public supervisor {
 
   /// `durable`: the actors remember which requests they executed, even if their node fails.
   /// `timers`: for the events of a durable class, whose timers move with their key.
+  /// `memory`: of an `in_memory` class.
   keyed_group(const keyed_setup& setup, bool durable, maker make, waker wake,
-              std::span<const moving_codec> timers = {});
+              std::span<const moving_codec> timers = {}, const memory_class* memory = nullptr);
   ~keyed_group();
+
+  task<> stopping(const exit_reason& why);
+  void killed();
 
   using supervisor::on;
   void on(const reopen& r);
   done on(group_peers&& elsewhere);
   group_state on(const get_group_state&);
   host_report on(const placement_check& check);
-  result<done> on(const transfer_page& page);
+  result<transfer_receipt> on(const transfer_page& page);
   void child_report(control_node& report);
 
   /// Routes an event.
@@ -154,17 +160,23 @@ class keyed_group : public supervisor {
   /// delivery from another queue always gets the same key, whose actor can then deduplicate it.
   /// Other events avoid the actors on a stalled shard.
   std::string any_key(const call_mark* mark);
-  /// For the constructor of an actor of a keyed group: what its predecessor has passed to
-  /// `cell::leave_state`, or the empty text. Only the first call gets it.
-  static std::string inherited_state(const cell& actor);
 
  protected:
   void start_keyed(const std::string& key, const actor_type& type, factory_ref made_by);
+  /// Starts an actor that is an `in_memory` class `T`, or wraps one.
+  template <class T, class Made, class... As>
+  void start_in_memory(const std::string& key, const actor_type& type,
+                       const argument_list<As...>& arguments) {
+    using made_by = typename T::memory_turns::template factory<Made, As...>;
+    made_by with_place{place_for(key), {arguments}};
+    start_keyed(key, type, {&made_by::record, &with_place});
+  }
 
  private:
   class router;
   friend class router;
   class key_moves;
+  class state_host;
   struct entry {
     const std::string* key = nullptr;
     cell_ptr actor;
@@ -196,6 +208,7 @@ class keyed_group : public supervisor {
   bool is_itself_idle(const entry& e) const;
   bool may_passivate(const entry& e, bool is_full = false) const;
   static bool has_ended(const entry& e);
+  bool may_forget(const entry& e) const { return has_ended(e) && !holds_state(*e.key); }
   void forget(entry& e);
   bool passivate_oldest(bool is_full = false);
   bool has_memory_for(const std::string& key, const node& x);
@@ -220,7 +233,11 @@ class keyed_group : public supervisor {
   void receive(const std::string& key, moving_item x);
   void flush(const std::string& key);
   void expire_placeholders();
-  moving_codec timer_codec(std::string_view event) const;
+
+  // The states of `in_memory` actors: keyed_memory.cpp.
+  std::unique_ptr<memory_states> open_states(const memory_class* of, const keyed_setup& from);
+  std::shared_ptr<memory_place> place_for(const std::string& key);
+  bool holds_state(const std::string& key) const;
 
   const keyed_limits limits_;
   const bool has_shards_;
@@ -232,8 +249,6 @@ class keyed_group : public supervisor {
   std::unordered_map<const cell*, entry*> leaving_;  ///< those whose `leftover` is due
   std::unordered_map<std::string, std::unique_ptr<key_buffer>> buffers_;
   std::unordered_set<std::string> blocked_;  ///< the keys whose buffers begin with a placeholder
-  std::mutex states_mutex_;
-  std::unordered_map<std::string, std::string> states_;  ///< by the id of the successor
   std::list<entry*> by_age_;  ///< the longest idle first
   std::vector<entry*> by_index_;
   entry* made_ = nullptr;  ///< the entry whose actor is being created
@@ -241,6 +256,7 @@ class keyed_group : public supervisor {
   std::list<std::string> stalled_;  ///< keys that were activated while their shard was stalled
   std::atomic<bool> is_reclaim_posted_{false};
   alarm alarm_;
+  const std::unique_ptr<memory_states> memory_;  ///< null: its actors are of another kind
   const std::unique_ptr<router> router_;  ///< null: there are no other nodes
 };
 
@@ -262,6 +278,18 @@ constexpr std::span<const moving_codec> timer_codecs_of() {
   else return {};
 }
 
+template <class T>
+concept in_memory_actor = requires { typename T::memory_turns; };
+/// Null for any other class.
+template <class T>
+const memory_class* memory_class_of() {
+  if constexpr (in_memory_actor<T>) return T::memory_turns::class_of(static_cast<T*>(nullptr));
+  else return nullptr;
+}
+/// Tells the node of a group that a builder has added. Throws if that lacks the store it needs.
+void declare_in_memory(cell& group, const group_options& spec, const memory_class& of,
+                       bool is_singleton);
+
 /// A keyed group that knows its actor class and the constructor arguments.
 template <class T, class... As>
 class keyed_group_of final : public keyed_group {
@@ -272,7 +300,8 @@ class keyed_group_of final : public keyed_group {
 
   keyed_group_of(const keyed_setup& setup, argument_list<As...> arguments)
       : keyed_group(
-            setup, requires { typename T::durable_turns; }, &make, wake(), timer_codecs_of<T>()),
+            setup, requires { typename T::durable_turns; }, &make, wake(), timer_codecs_of<T>(),
+            memory_class_of<T>()),
         arguments_(std::move(arguments)) {}
 
  private:
@@ -289,6 +318,8 @@ class keyed_group_of final : public keyed_group {
                              *self.cell_, key, !requires { T::always; }),
                          {self.arguments_}};
       self.start_keyed(key, actor_type_of<T>, {&made_by::record, &with_place});
+    } else if constexpr (in_memory_actor<T>) {
+      self.template start_in_memory<T, T>(key, actor_type_of<T>, self.arguments_);
     } else {
       factory<T, As...> plain{self.arguments_};
       self.start_keyed(key, actor_type_of<T>, {&factory_type_of<T, As...>, &plain});

@@ -23,7 +23,8 @@
 
 namespace coppice {
 class children;
-}
+struct group_options;
+}// namespace coppice
 
 namespace coppice::detail {
 
@@ -36,12 +37,15 @@ class entry_lists;
 class group_declarations;
 class group_directory;
 class local_cluster;
+class memory_states;
 class mode_registry;
 class origin_registry;
 class process_registry;
 class queue_registry;
 class response_window;
 class socket_registry;
+struct memory_class;
+struct memory_setup;
 
 /// The builder of a supervisor that has been added, but has not started.
 struct nested_builder {
@@ -85,6 +89,10 @@ class node_context final : public core::extension {
   /// Whether this durable actor's shard commits nothing now. Null: the store has no shards. It is
   /// set before the first durable group is added.
   std::function<bool(std::string_view group, std::string_view key)> is_key_stalled;
+  /// For groups of `in_memory` actors. Null: this system has neither peers nor a store.
+  void (*declare_in_memory)(cell& group, const group_options&, const memory_class&,
+                            bool is_singleton) = nullptr;
+  std::unique_ptr<memory_states> (*open_memory_states)(memory_setup setup) = nullptr;
   /// Gets the builders of nested supervisors, while a program only describes itself.
   std::vector<nested_builder>* nested_builders = nullptr;
   index_witness index_peers;

@@ -123,7 +123,7 @@ class group final : public supervisor {
   done on(group_peers&& elsewhere);
   group_state on(const get_group_state&);
   host_report on(const placement_check& check);
-  result<done> on(const transfer_page& page);
+  result<transfer_receipt> on(const transfer_page& page);
   void child_report(control_node& report);
 
   /// Routes an event to the replicas.

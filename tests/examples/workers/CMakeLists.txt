@@ -5,7 +5,9 @@ target_compile_options(crashing_service PRIVATE -O0 -g1)
 add_executable(https_service https.cpp)  # of ../https.py
 add_executable(filling_service filling.cpp)  # of ../exhaustion.py
 add_executable(settings_service settings.cpp)  # of ../settings.py
-foreach(service workers_service crashing_service https_service filling_service settings_service)
+add_executable(rooms_service rooms.cpp)  # of ../in_memory.py
+foreach(service workers_service crashing_service https_service filling_service settings_service
+                rooms_service)
   # One of them shows that the commands handle a program with the shared library.
   if(service STREQUAL "settings_service" AND NOT COPPICE_SANITIZE MATCHES "thread")
     target_link_libraries(${service} PRIVATE coppice_shared)

@@ -86,7 +86,8 @@ inline auto options_of(const group_options&) {
                     choose("max_replicas", &s::max_replicas, {5, 12}),
                     choose("inbox", &s::inbox),
                     choose("idempotency_ttl", &s::idempotency_ttl, {1s, 1h, ten_years}),
-                    choose("rank", &s::rank)};
+                    choose("rank", &s::rank),
+                    choose("checkpoint", &s::checkpoint)};  // see service_plan.hpp
 }
 
 inline auto options_of(const guard_options&) {
