@@ -2,7 +2,6 @@
 #include <coppice/supervision/groups/memory_states_private.hpp>
 
 #include <coppice/actors/detail/core.hpp>
-#include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/actors/detail/key_id_private.hpp>
 #include <coppice/actors/log.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
@@ -188,16 +187,15 @@ result<void> memory_states::unpack(const transfer_item& start, ref_port& refs) {
                                  ? result<void>{}
                                  : decode(start.key, start.fields, refs, is_taken);
   if (taken) return taken;
-  const cause_ptr why = make_cause("the state of '" + id_of_key(start.key) +
-                                       "' cannot move to this node: " + taken.error().why()->what,
-                                   group_.path());
-  record_failure({failure_type::refusal, group_, {}, why});
+  const std::string& why = taken.error().why()->what;
+  log_for_key(group_, "the state of a key cannot move to this node", start.key, why);
   group_.home()
       .metrics
       .own(metric_kind::counter, "coppice_refused_states_total",
            "In-memory states that could not move to this node.", {{"group", group_.path()}})
       .add(1);
-  if (place) refuse(*place, why);
+  if (place)
+    refuse(*place, make_cause("its state cannot move to this node: " + why, group_.path()));
   return taken;
 }
 

@@ -69,7 +69,7 @@ def incompatible_build() -> None:
         rooms.coppice("restart", "--watch", "1s")
         rooms.install("incompatible")
         shows(rooms.coppice("restart", "--check", code=1),
-              "the new build cannot read the in-memory state of /rooms/rooms: .*`count`")
+              "the new build cannot read the in-memory state of /rooms/rooms: the field `filler`")
         require(rooms.add_to_all(1) == {2}, "a count was lost")
 
 
@@ -77,8 +77,8 @@ def failing_migration() -> None:
     with Rooms() as rooms:
         rooms.add_to_all(1)
         rooms.install("failing")
-        shows(rooms.coppice("restart", code=1), "in-memory state could not move to node-0",
-              r"the state of 'r\d+' cannot move to this node")
+        shows(rooms.coppice("restart", code=1), "in-memory state could not move to node-0")
+        shows(rooms.log(), r"node-0 .* cannot move to this node key=r\d+ .*has thrown: a bug")
         require(rooms.add_to_all(1) == {2}, "a count was lost")
 
 
@@ -86,8 +86,8 @@ def oversized_state() -> None:
     with Rooms(settings="stop_deadline_ms = 4000\n[limits]\nmessage_bytes = 1048576") as rooms:
         for n in range(9):
             post(rooms, f"/rooms/r{n}", '{"bytes": 2000000}')
-        shows(rooms.coppice("restart", code=1), "in-memory state could not move", "too large")
-        shows(rooms.log(), r"a key has to leave this node without its state.*r\d")
+        shows(rooms.coppice("restart", code=1), "in-memory state could not move")
+        shows(rooms.log(), r"a key has to leave this node without its state key=r\d .*too large")
 
 
 def failing_checkpoint() -> None:

@@ -167,7 +167,7 @@ struct house : cluster_with<ref<visit>, witness> {
     std::string text;
     run.run_on(node, [&](testing::simulated_node& n) {
       detail::core& home = detail::core_of(n.system());
-      for (const detail::status_finding& each : home.failures->board().findings(home.clock.read()))
+      for (const detail::status_finding& each : home.failures->board().findings(home.clock.now()))
         if (each.problem == kind) text += each.text;
     });
     return text;

@@ -199,8 +199,7 @@ std::string judge_states(const watch_baseline& before, const std::string& node,
                          const watched_counters& now, bool is_restarted) {
   const bool has_earlier = !is_restarted && before.lifetime.contains(node);
   if (now.refused_states <= (has_earlier ? before.lifetime.at(node).refused_states : 0)) return {};
-  return "in-memory state could not move to " + node +
-         "; the log of its previous node has the keys";
+  return "in-memory state could not move to " + node + "; its log has the keys and the causes";
 }
 
 std::string judge_starts(const watch_baseline& before, const watched_counters& now,
