@@ -107,6 +107,13 @@ TEST_CASE("one failure is suspect only among few requests") {
   CHECK(judge_failures({}, {{"a", {3, {50, 1}}}}, "a", evidence_level::suspicion).empty());
 }
 
+TEST_CASE("a refused in-memory state counts on any node, unless it preceded the restart") {
+  const watched_counters now = read_counters(R"(coppice_refused_states_total{group="/a"} 2)");
+  CHECK(judge_states({}, "old", now, false).contains("could not move to old"));
+  CHECK(judge_states({.lifetime = {{"old", now}}}, "old", now, false).empty());
+  CHECK_FALSE(judge_states({.lifetime = {{"new", now}}}, "new", now, true).empty());
+}
+
 TEST_CASE("failing starts count unless the same group failed to start before the restart") {
   const watched_counters now = read_counters(R"(coppice_failing_starts{group="/a \"b"} 3)");
   CHECK(judge_starts({}, now) == "/a \"b has failed to start 3 times in a row");

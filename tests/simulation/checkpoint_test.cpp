@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // The checkpoints of in-memory actors: what is written when, and which instance continues.
+#include "folders.hpp"
 #include "in_memory_rooms.hpp"
 
 #include <coppice/runtime/catalog/record_editor_private.hpp>
 #include <coppice/runtime/store/table_private.hpp>
 
+#include <fstream>
 #include <set>
 
 using namespace rooms;
@@ -254,4 +256,18 @@ TEST_CASE("an operator's erasure restarts the actor without its state") {
   h.run.run_on(1, [](auto& n) { detail::reload_actor(detail::core_of(n.system()), "rooms", "a"); });
   h.run.advance(100ms);
   CHECK(h.tell("a").count == 0);
+}
+
+TEST_CASE("a stored checkpoint is restored with its timer by every later build") {
+  std::ifstream file{source_path("tests/store/golden/checkpoint-record.txt")};
+  std::string digits, bytes;
+  REQUIRE(static_cast<bool>(file >> digits));
+  for (std::size_t i = 0; i < digits.size(); i += 2)
+    bytes += static_cast<char>(std::stoi(digits.substr(i, 2), nullptr, 16));
+  house h{{.checkpoint = period}, {.hosts = 1}};
+  h.store().records().write({"s/rooms/a", 0, bytes});
+  CHECK(h.tell("a").count == 7);
+  CHECK(h.tell("a").rings == 0);
+  h.run.advance(61s);
+  CHECK(h.tell("a").rings == 1);
 }
