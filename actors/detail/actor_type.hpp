@@ -15,7 +15,7 @@ namespace coppice::detail {
 
 class cell;
 struct control_node;
-struct memory_place;
+struct state_place;
 struct timer_key;
 
 /// What a dispatch did with the envelope.
@@ -92,8 +92,8 @@ struct factory_type {
   /// Whether a one-way event has left the mailbox, but may have to be handled again. Only on the
   /// thread that runs the cell. Null: never.
   bool (*has_uncommitted_events)(const void* factory) noexcept = nullptr;
-  /// Where the state of an `in_memory` actor is between its incarnations.
-  memory_place* (*place)(const void* factory) noexcept = nullptr;
+  /// Of an `in_memory` actor. Null for all others.
+  state_place* (*place)(const void* factory) noexcept = nullptr;
 };
 
 /// Which factory, and where it is now; the cell that is made of it moves it.

@@ -360,8 +360,6 @@ class cell {
   /// messages. It then takes no further message until `thaw`.
   bool freeze(bool is_due) noexcept;
   bool are_ticks_held() const noexcept;
-  /// Null ends the calls.
-  void watch_state(state_watcher* watcher);
   timer_queue& timers();
   /// Sets a timer that a handler of a predecessor has set, and owns its event.
   void adopt_timer(const moving_timer& x, node* (*copy)(const node*));
@@ -581,6 +579,7 @@ class cell {
   void fail_pending_requests();
   void warn_of_losses(const exit_reason& why) noexcept;
   leftover& kept_leftover();
+  state_watcher* find_watcher() const noexcept;
   void return_leftover(const exit_reason& why) noexcept;
 
   // A stop, and the requests that an ending actor waits for: cell_ending.cpp.

@@ -220,11 +220,11 @@ void cell::finish_incarnation(exit_reason why) noexcept {
     }
     source.request_stop();
   }
-  if (extras_ && extras_->watcher) {
+  if (state_watcher* const watcher = find_watcher()) {
     using enum exit_reason::kind;
     const bool is_late = why.what() == killed && (stop_wanted_ || has_group_mark(hands_back)) &&
-                         extras_->stop_reason.clean();
-    extras_->watcher->on_finish(!why.clean() && why.what() != renewed && !was_starting && !is_late);
+                         (!extras_ || extras_->stop_reason.clean());
+    watcher->on_finish(!why.clean() && why.what() != renewed && !was_starting && !is_late);
   }
   if (extras_ && extras_->timers.was_used()) {
     if (is_durable() && has_group_mark(hands_back))

@@ -188,8 +188,6 @@ bool cell::freeze(bool is_due) noexcept {
   return is_frozen_ && !answers && !commits;
 }
 
-void cell::watch_state(state_watcher* watcher) { more().watcher = watcher; }
-
 timer_queue& cell::timers() { return more().timers; }
 
 /// An overdue periodic timer fires at once, and keeps its phase.

@@ -181,7 +181,6 @@ struct extras : pool_allocated {
   std::unique_ptr<mailbox_shedding> shedding;  ///< set before the first `cell::sheds`, and kept
   std::unique_ptr<held_work> held;
   std::unique_ptr<attachment> attachments;
-  state_watcher* watcher = nullptr;
   std::unique_ptr<cell_diagnostics> diagnostics;  ///< set before `has_diagnostics_`, and kept
   std::unique_ptr<ownership> owned;  ///< set before `cell::has_ownership`, and kept
   std::unique_ptr<postponed_messages> postponed;  ///< set before `cell::has_postponed`, and kept
@@ -204,6 +203,10 @@ inline bool cell::is_owner() const noexcept {
 inline void cell::mark_leaving() noexcept {
   if (is_owned_ && ends_with_incarnation() && !is_leaving())
     marks_.fetch_or(leaves, std::memory_order_relaxed);
+}
+
+inline state_watcher* cell::find_watcher() const noexcept {
+  return factory_->place ? factory_->place(factory())->watcher : nullptr;
 }
 
 inline void cell::begin_closing() noexcept {

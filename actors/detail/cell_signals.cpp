@@ -204,8 +204,9 @@ bool cell::cancel_timer(std::string_view name) noexcept {
 
 void cell::update_has_timers() noexcept {
   has_timers_.store(extras_ && extras_->timers.size() > 0, std::memory_order_relaxed);
-  if (extras_ && extras_->watcher && extras_->timers.take_change())
-    extras_->watcher->on_timers_changed();
+  if (state_watcher* const watcher = find_watcher();
+      watcher && extras_ && extras_->timers.take_change())
+    watcher->on_timers_changed();
   // A postponed timer may have been cancelled, and must not keep the actor from passivation.
   if (listening_ == listening::postponing && extras_ && extras_->postponed->uncounted() > 0)
     schedule_postponed_sweep(now() + 1);

@@ -218,8 +218,8 @@ inline void cell::run_frames(turn& t) {
     if (t.finish) t.finish(t);
     const turn_kind kind = t.kind;
     end_turn(t);
-    if (extras_ && extras_->watcher) [[unlikely]]
-      extras_->watcher->on_turn_end();
+    if (state_watcher* const watcher = find_watcher()) [[unlikely]]
+      watcher->on_turn_end();
     if (extras_ && !extras_->delayed_continuations.empty()) [[unlikely]]
       run_delayed_continuations();
     if (kind == turn_kind::started) start_completed();

@@ -19,4 +19,9 @@ class state_watcher {
   ~state_watcher() = default;
 };
 
+/// Where such a state is between incarnations. The cell's factory has it.
+struct state_place {
+  state_watcher* watcher = nullptr;  ///< of the current incarnation
+};
+
 }  // namespace coppice::detail

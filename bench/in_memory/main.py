@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: BSD-3-Clause
 """In-memory actors on real processes; see bench/README.md."""
 import argparse
+import contextlib
 import json
 import os
 import re
@@ -138,13 +139,11 @@ def stop_with_keys(group: str, keys: int) -> float:
         pids = [service.pid_of(name) for name in ("node-0", "node-1", "client")]
         first = last = [usage(pid) for pid in pids]
         began = time.monotonic()
-        stopping = service.spawn("stop", "node-0")
-        while stopping.poll() is None:
-            time.sleep(0.005)
-            try:
-                last = [usage(pid) for pid in pids]
-            except OSError:
-                break
+        service.coppice("stop", "node-0")
+        with contextlib.suppress(OSError):
+            while (now := [usage(pid) for pid in pids])[0][1] > 0:  # a process that exits has none
+                last = now
+                time.sleep(0.005)
         took = time.monotonic() - began
         cpu = sum(after[0] - before[0] for before, after in zip(first, last, strict=True))
         require(service.load(group, 2 * keys, size=1_000)[1] == 6 * keys, "a change was lost")

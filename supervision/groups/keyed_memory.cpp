@@ -60,7 +60,7 @@ std::unique_ptr<memory_states> keyed_group::open_states(const memory_class* of,
   return open ? open(std::move(setup)) : std::make_unique<memory_states>(std::move(setup));
 }
 
-std::shared_ptr<memory_place> keyed_group::place_for(const std::string& key) {
+std::shared_ptr<state_place> keyed_group::place_for(const std::string& key) {
   return memory_->place_for_actor(key);
 }
 

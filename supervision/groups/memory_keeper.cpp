@@ -21,17 +21,17 @@ struct memory_keeper::gate : waiting {
 
 memory_keeper::memory_keeper(cell& here, void* state)
     : here_(here),
-      place_(*here.made_by().place(here.arguments())),
+      place_(static_cast<memory_place&>(*here.made_by().place(here.arguments()))),
       state_(state),
       own_(std::make_unique<kept_state>()) {
-  here_.watch_state(this);
+  place_.watcher = this;
   const std::lock_guard lock{place_.mutex};
   place_.keeper = this;
   place_.actor.emplace(here_);
 }
 
 memory_keeper::~memory_keeper() {
-  here_.watch_state(nullptr);
+  place_.watcher = nullptr;
   const std::lock_guard lock{place_.mutex};
   place_.keeper = nullptr;
   place_.actor.reset();
@@ -142,14 +142,16 @@ bool memory_keeper::save_between_turns(saver save) {
 void memory_keeper::on_turn_end() noexcept {
   if (!saver_ || here_.has_exclusive_turn() || here_.is_closing()) return;
   is_change_known_ = is_reported_ = false;
-  std::exchange(saver_, nullptr)({has_state_ ? state_ : nullptr, own_->preserved.get(),
-                                  own_->recoveries, here_.timers().list_those_of_handlers()});
+  std::exchange(saver_, nullptr)(
+      {has_state_ ? state_ : nullptr, own_->preserved.get(), own_->recoveries,
+       here_.has_timers() ? here_.timers().list_those_of_handlers() : std::vector<moving_timer>{}});
   // An interleaved handler that waits may still use the result of `change`.
   if (has_state_ && here_.has_turn()) note_change();
 }
 
 void memory_keeper::on_finish(bool has_failed) noexcept {
   has_failed_ = has_failed;
+  if (!here_.has_timers()) return;
   std::ranges::move(here_.timers().take_those_of_handlers(), std::back_inserter(own_->timers));
 }
 

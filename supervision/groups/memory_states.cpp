@@ -62,7 +62,7 @@ memory_states::~memory_states() {
   if (lost > 0 && listens(group_, log_level::warning))
     log(group_, log_level::warning,
         "the group has ended, and its in-memory state is lost; give it a `checkpoint`, or keep "
-        "another host running",
+        "another host running and allow enough `cluster.stop_deadline_ms`",
         fields);
 }
 

@@ -45,7 +45,7 @@ struct kept_state {
 };
 
 /// Where the group and the incarnations of one key's actor exchange its state.
-struct memory_place : std::enable_shared_from_this<memory_place> {
+struct memory_place : state_place, std::enable_shared_from_this<memory_place> {
   memory_place(std::string its_key, memory_states& in);
 
   /// Runs `f(keeper)` on the actor's thread, unless the incarnation ends first. Under the mutex.

@@ -236,7 +236,7 @@ class keyed_group : public supervisor {
 
   // The states of `in_memory` actors: keyed_memory.cpp.
   std::unique_ptr<memory_states> open_states(const memory_class* of, const keyed_setup& from);
-  std::shared_ptr<memory_place> place_for(const std::string& key);
+  std::shared_ptr<state_place> place_for(const std::string& key);
   bool holds_state(const std::string& key) const;
 
   const keyed_limits limits_;

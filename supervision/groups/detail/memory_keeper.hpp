@@ -16,6 +16,7 @@
 namespace coppice::detail {
 
 struct kept_state;
+struct memory_place;
 struct state_view;
 
 /// One constant for each `in_memory` class.

@@ -69,7 +69,7 @@ struct memory_turns {
   /// As `detail::factory`, with the place. `Made` is the actor, or wraps it.
   template <class Made, class... As>
   struct factory {
-    std::shared_ptr<memory_place> place;
+    std::shared_ptr<state_place> place;
     detail::factory<Made, As...> own;
 
     static void construct(const void* self, void* where) {
@@ -80,7 +80,7 @@ struct memory_turns {
       ::new (to) factory(std::move(*static_cast<factory*>(from)));
     }
     static void destroy(void* self) noexcept { static_cast<factory*>(self)->~factory(); }
-    static memory_place* place_in(const void* self) noexcept {
+    static state_place* place_in(const void* self) noexcept {
       return static_cast<const factory*>(self)->place.get();
     }
     static const factory_type record;
