@@ -35,7 +35,6 @@ template <class State, class... Es>
 class in_memory : public actor<Es...> {
   static_assert(std::is_default_constructible_v<State> && std::is_aggregate_v<State>,
                 "coppice: an in_memory actor's state must be a default-constructible aggregate");
-  static_assert(detail::checked_members<State>());
 
  public:
   /// Marks the class as an in-memory actor for the runtime. Programs do not use it.
@@ -45,12 +44,13 @@ class in_memory : public actor<Es...> {
   using milliseconds = actor_base::milliseconds;
   using timer = actor_base::timer;
 
-  in_memory() : keeper_(*this->cell_, &state_) {}
+  in_memory() : keeper_(*this->cell_, &state_) { static_assert(detail::checked_members<State>()); }
 
   /// Returns the state for reading.
   const State& state() const noexcept { return state_; }
   /// Returns the state for modification. Use the reference only until the handler, hook or
-  /// continuation ends. From the first call on, the actor is not passivated until `erase`.
+  /// continuation ends, or until `erase`. From the first call on, the actor is not passivated until
+  /// `erase`.
   State& change() {
     keeper_.on_change();
     return state_;

@@ -3,7 +3,7 @@
 
 #include "rules.hpp"
 
-#include <coppice/actors/actor.hpp>
+#include <coppice/coppice.hpp>
 
 #include <cstdint>
 #include <map>

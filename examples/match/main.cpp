@@ -2,8 +2,6 @@
 #include "match.hpp"
 #include "matchmaker.hpp"
 
-#include <coppice/coppice.hpp>
-
 #include <chrono>
 
 int main(int argc, char** argv) {

@@ -3,11 +3,6 @@
 
 #include "bot.hpp"
 
-#include <coppice/actors/failure_kind.hpp>
-#include <coppice/runtime/cluster/cluster_of.hpp>
-#include <coppice/supervision/in_memory.hpp>
-#include <coppice/supervision/spawn_child.hpp>
-
 #include <array>
 #include <chrono>
 #include <string>

@@ -3,9 +3,6 @@
 
 #include "events.hpp"
 
-#include <coppice/actors/failure_kind.hpp>
-#include <coppice/supervision/in_memory.hpp>
-
 #include <chrono>
 #include <cstddef>
 #include <cstdint>

@@ -235,8 +235,9 @@ std::string why_immovable(const std::string& path, const build_description& from
   catalog_entry written = from.in_memory.at(path).written;
   written.role = data_role::remote_event;  // like an event, it may lose fields
   const std::string why = conflict_of(written, to.in_memory.at(path), {});
-  return why.empty() ? why
-                     : "the in-memory state of " + escaped(path, escape_style::line) + ": " + why;
+  if (why.empty()) return {};
+  return "the in-memory state of " + escaped(path, escape_style::line) +
+         ", which would be lost: " + why;
 }
 
 bool is_dropped_event(const catalog_entry& entry, const build_description& build) {

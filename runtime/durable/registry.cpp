@@ -124,6 +124,10 @@ result<state_type> durable_registry::state_type_of(const std::string& id) const 
   }
   for (const auto& [name, at] : indexes_)
     others += (name == indexes_.begin()->first ? "; its indexes are: " : ", ") + name;
+  for (const auto& [path, group] : in_memory_)
+    if (group.address->id() == id)
+      return error{errc::not_found,
+                   "'" + id + "' keeps its state in memory, without a `checkpoint`"};
   return error{errc::not_found, "this node has no durable group '" + id + "'" + others};
 }
 

@@ -283,8 +283,18 @@ void keyed_group::router::count_departing_singleton(bool is_departing) {
   else --context_.departing_singletons;
 }
 
+/// The node that gets the lease must wait for a state that is here, also if this node has only lost
+/// the lease. A move of the singleton then takes over the listing.
+void keyed_group::router::review_singleton_state() {
+  group_.memory_->await_predecessor(rules().is_listed_elsewhere(singleton_key));
+  if (moves_.contains(singleton_key)) return;
+  const bool lists =
+      rules().state().claim == singleton_claim::waiting && group_.holds_state(singleton_key);
+  if (lists != (rules().own_keys().find(singleton_key) != key_listing::gone))
+    rules().own_keys().set(singleton_key, lists ? key_listing::held : key_listing::gone);
+}
+
 void keyed_group::router::review_singleton() {
-  if (group_.memory_) group_.memory_->await_predecessor(rules().is_listed_elsewhere(singleton_key));
   if (proven_at_ > now()) schedule_scan(proven_at_ - now());
   else if (std::exchange(proven_at_, 0) != 0) rules().on_started(now());
   if (const auto due = failures_.due(); due && now() < *due) {
@@ -300,6 +310,7 @@ void keyed_group::router::review_singleton() {
     else moves_.add_unlisted(singleton_key, now());
   }
   moves_.advance(true);
+  if (group_.memory_) review_singleton_state();
   count_departing_singleton(leaving_ && moves_.has_actors());
   if (const auto found = group_.all_.find(singleton_key); found != group_.all_.end()) {
     if (found->second.leaving) rules().on_release_required(now());

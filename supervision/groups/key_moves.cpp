@@ -158,7 +158,7 @@ bool keyed_group::key_moves::look_at(known_move& known, bool may_end) {
     incarnation_ref::post_to_address(*e.actor,
                                      [actor = e.actor.get()]() noexcept { actor->thaw(); });
     if (m.is_listed) set_listing(known, key_listing::gone);
-    if (group_.memory_) group_.memory_->on_settled(key);
+    if (group_.memory_) group_.memory_->forget_refusal(key);
     --actors_;
     return false;
   }
@@ -219,6 +219,7 @@ void keyed_group::key_moves::stop(known_move& known, entry& e, bool is_forced) {
   move& m = known.second;
   cell& actor = *e.actor;
   m.stages.on_stopped();
+  if (group_.memory_) group_.memory_->forget_refusal(known.first);
   if (m.is_listed && !m.is_held) set_listing(known, key_listing::held);
   // An actor that runs by itself must not wait for a message, unless it is due for passivation.
   const bool is_unused = now() - e.asked_at >= group_.limits_.idle.count() && !actor.is_in_use() &&
@@ -333,7 +334,7 @@ void keyed_group::key_moves::on_transferred(const std::string& key) {
     m.second.refused_in = rules().view();
     set_listing(m, key_listing::serving);
   } else if (group_.memory_) {
-    if (group_.all_.contains(key)) group_.memory_->on_settled(key);
+    if (group_.all_.contains(key)) group_.memory_->forget_refusal(key);
     else group_.memory_->drop(key);
   }
   group_.router_->on_key_left(key);
@@ -342,14 +343,17 @@ void keyed_group::key_moves::on_transferred(const std::string& key) {
 void keyed_group::key_moves::describe(group_state& into) const {
   constexpr std::size_t max_examples = 3;
   for (const auto& [key, m] : all_) {
-    if (!m.stages.is_running()) continue;
+    const bool is_running = m.stages.is_running();
+    if (!is_running && !group_.holds_state(key)) continue;
     if (++into.staying > max_examples) continue;
     const std::string who = group_.limits_.alone ? "the singleton" : '\'' + id_of_key(key) + '\'';
-    into.staying_examples.push_back(
-        has_partitions() ? "partition " + key + " has running deliveries"
-        : m.refused_in != 0
-            ? who + " has a state that its next node cannot take"
-            : who + ' ' + std::string{name(workload_of(*group_.all_.at(key).actor))});
+    const std::string_view work = m.refused_in != 0 || m.retry_at != 0
+                                      ? "has a state that cannot move, see `coppice status`"
+                                  : is_running ? name(workload_of(*group_.all_.at(key).actor))
+                                               : "is handing over its state";
+    into.staying_examples.push_back(has_partitions()
+                                        ? "partition " + key + " has running deliveries"
+                                        : who + ' ' + std::string{work});
   }
 }
 

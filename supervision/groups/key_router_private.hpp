@@ -140,6 +140,7 @@ class keyed_group::router final : placement_shell::owner {
   void report_start(singleton_progress::outcome start);
   void review();
   void review_singleton();
+  void review_singleton_state();
   void review_keys(bool is_scan_due);
   void review_partitions(bool is_scan_due);
   void count_departing_singleton(bool is_departing);

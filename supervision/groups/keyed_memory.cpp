@@ -25,6 +25,9 @@ class keyed_group::state_host final : public memory_host {
                ? static_cast<std::uint32_t>(group_.router_->placed().rules().members().size())
                : 1;
   }
+  bool reaches(const std::string& node) const override {
+    return !group_.router_ || group_.router_->is_member(node);
+  }
 
  private:
   keyed_group& group_;

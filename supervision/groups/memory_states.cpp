@@ -21,13 +21,6 @@ bool has_object(memory_place& place) {
   return place.waiting ? place.waiting->object != nullptr : place.is_changed;
 }
 
-void log_for_key(const cell& group, std::string_view text, const std::string& key,
-                 std::string_view why) {
-  const std::string id = id_of_key(key);
-  const std::array fields{log_field{"key", id}, log_field{"why", why}};
-  if (listens(group, log_level::error)) log(group, log_level::error, text, fields);
-}
-
 }  // namespace
 
 kept_state::~kept_state() {
@@ -52,11 +45,11 @@ memory_place::memory_place(std::string its_key, memory_states& in)
 memory_states::memory_states(memory_setup from)
     : setup_(std::move(from)),
       group_(setup_.group),
-      stranded_(key_problems::open(group_, "stranded_state", "cannot hand over the state of")) {}
+      stranded_(key_problems::open(group_, "stranded_state", stranded_state_text)) {}
 
 memory_states::~memory_states() {
   const auto lost = std::ranges::count_if(places_, [](const auto& each) {
-    return !each.second->has_checkpoints && !each.second->is_sent && has_object(*each.second);
+    return !each.second->has_checkpoints && has_object(*each.second);
   });
   const std::array fields{log_field{"keys", lost}};
   if (lost > 0 && listens(group_, log_level::warning))
@@ -64,6 +57,13 @@ memory_states::~memory_states() {
         "the group has ended, and its in-memory state is lost; give it a `checkpoint`, or keep "
         "another host running and allow enough `cluster.stop_deadline_ms`",
         fields);
+}
+
+void memory_states::log_error(std::string_view text, const std::string& key,
+                              std::string_view why) const {
+  const std::string id = id_of_key(key);
+  const std::array fields{log_field{"key", id}, log_field{"why", why}};
+  if (listens(group_, log_level::error)) log(group_, log_level::error, text, fields);
 }
 
 memory_place* memory_states::find(const std::string& key) const {
@@ -102,7 +102,7 @@ void memory_states::drop(const std::string& key) {
   if (!dropped) return;
   memory_place& place = *dropped.mapped();
   if (!place.has_checkpoints && !place.is_sent && !place.is_abandoned && has_object(place))
-    log_for_key(group_, "the state of a key is lost", key, "no node has taken it");
+    log_error("the state of a key is lost", key, "no node has taken it");
   stranded_->remove(key);
   on_dropped(place);
 }
@@ -169,13 +169,6 @@ void memory_states::pack(transfer_item& start, ref_port& refs) {
 }
 
 result<void> memory_states::unpack(const transfer_item& start, ref_port& refs) {
-  if (holds(start.key)) {
-    if (!start.fields.empty() && setup_.checkpoint_ms == 0)
-      log_for_key(group_, "the state of a second instance is lost", start.key,
-                  "the instance on this node continues");
-    check(start.key);
-    return {};
-  }
   memory_place* const place = find(start.key);
   bool is_taken = false;
   if (place) {
@@ -188,7 +181,7 @@ result<void> memory_states::unpack(const transfer_item& start, ref_port& refs) {
                                  : decode(start.key, start.fields, refs, is_taken);
   if (taken) return taken;
   const std::string& why = taken.error().why()->what;
-  log_for_key(group_, "the state of a key cannot move to this node", start.key, why);
+  log_error("the state of a key cannot move to this node", start.key, why);
   group_.home()
       .metrics
       .own(metric_kind::counter, "coppice_refused_states_total",
@@ -210,9 +203,9 @@ void memory_states::on_refused(const std::string& key, const std::string& why, b
   memory_place* const place = find(key);
   if (!place) return;
   place->is_abandoned = must_go;
-  if (must_go) log_for_key(group_, "a key has to leave this node without its state", key, why);
+  if (must_go) log_error("a key has to leave this node without its state", key, why);
   else if (stranded_->add(key, group_.now(), why))
-    log_for_key(group_, "the state of a key cannot move, and stays on this node", key, why);
+    log_error("the state of a key cannot move, and stays on this node", key, why);
 }
 
 }  // namespace coppice::detail

@@ -11,6 +11,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -90,6 +91,7 @@ class memory_host {
   virtual void start(const std::string& key) = 0;
   /// The number of nodes that this one reaches, including itself.
   virtual std::uint32_t reach() const = 0;
+  virtual bool reaches(const std::string& node) const = 0;
 };
 
 struct memory_setup {
@@ -126,14 +128,14 @@ class memory_states {
   // Transfers.
   /// Adds the key's state to its start.
   void pack(transfer_item& start, ref_port& refs);
-  /// An actor that has a state keeps it. The error says why this node cannot take the state.
+  /// The error says why this node cannot take the state.
   result<void> unpack(const transfer_item& start, ref_port& refs);
   /// The state that was packed has not arrived.
   void on_unsent(const std::string& key, bool is_too_large = false);
   /// The successor's node cannot take it. `must_go`: the key then moves without it.
   void on_refused(const std::string& key, const std::string& why, bool must_go);
-  /// The key belongs on this node again.
-  void on_settled(const std::string& key) { stranded_->remove(key); }
+  /// The key belongs on this node again, or makes a new attempt to leave.
+  void forget_refusal(const std::string& key) { stranded_->remove(key); }
 
   // From the keepers.
   void on_awaited(memory_place& place);
@@ -155,6 +157,7 @@ class memory_states {
   friend struct memory_place;
 
   std::shared_ptr<memory_place> place_of(const std::string& key);
+  void log_error(std::string_view text, const std::string& key, std::string_view why) const;
   /// An actor that has another state restarts. Null: its next start asks for one.
   static void offer(memory_place& place, std::unique_ptr<kept_state> state);
   /// Fails the start that waits for a state.
@@ -163,7 +166,7 @@ class memory_states {
   virtual void provide(memory_place& place);
   virtual result<std::vector<std::byte>> encode(memory_place& place, const state_view& state,
                                                 ref_port& refs);
-  /// Offers the decoded state. Without an object, that must not restart an actor if `is_taken`.
+  /// Offers the decoded state, unless the key has a better one. `is_taken`: its actor has started.
   virtual result<void> decode(const std::string& key, std::span<const std::byte> bytes,
                               ref_port& refs, bool is_taken);
   /// Whether the store has a state for the key, or is about to get a change.

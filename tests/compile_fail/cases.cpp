@@ -975,7 +975,9 @@ struct lobby_state {
   int count;
   std::vector<int*> open_handles;
 };
-struct lobby : in_memory<lobby_state, opened> {};
+struct lobby : in_memory<lobby_state, opened> {
+  lobby() { change().count = 1; }
+};
 
 #elif CASE == 109
 // expect: the timers of an in_memory actor travel with its state

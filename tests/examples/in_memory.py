@@ -69,7 +69,8 @@ def incompatible_build() -> None:
         rooms.coppice("restart", "--watch", "1s")
         rooms.install("incompatible")
         shows(rooms.coppice("restart", "--check", code=1),
-              "the new build cannot read the in-memory state of /rooms/rooms: the field `filler`")
+              "the new build cannot read the in-memory state of /rooms/rooms, which would be lost: "
+              "the field `filler`")
         require(rooms.add_to_all(1) == {2}, "a count was lost")
 
 
@@ -86,7 +87,11 @@ def oversized_state() -> None:
     with Rooms(settings="stop_deadline_ms = 4000\n[limits]\nmessage_bytes = 1048576") as rooms:
         for n in range(9):
             post(rooms, f"/rooms/r{n}", '{"bytes": 2000000}')
-        shows(rooms.coppice("restart", code=1), "in-memory state could not move")
+        shows(rooms.coppice("restart", code=1),
+              "node-0 is not stopped, because that would lose state: .*too large")
+        require({post(rooms, f"/rooms/r{n}")["count"] for n in range(9)} == {2}, "a count was lost")
+        shows(rooms.coppice("state", "list", "rooms", code=1), "without a `checkpoint`")
+        rooms.coppice("restart", "--accept-unreadable", "--watch", "0", "node-0")
         shows(rooms.log(), r"a key has to leave this node without its state key=r\d .*too large")
 
 
@@ -98,6 +103,7 @@ def failing_checkpoint() -> None:
         post(rooms, "/rooms/large", '{"bytes": 0}')
         eventually(lambda: rooms.coppice("status", "--strict"))
         shows(rooms.coppice("state", "list", "rooms"), "large")
+        require("warning" not in rooms.coppice("state", "get", "rooms", "large"), "it has warned")
         rooms.coppice("state", "erase", "rooms", "large", "--yes")
         eventually(lambda: require(post(rooms, "/rooms/large", '{"amount": 0}')["count"] == 0,
                                    "the actor has kept its erased state"))

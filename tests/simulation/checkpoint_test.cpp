@@ -218,6 +218,74 @@ TEST_CASE("in a partition, the larger side keeps writing its checkpoints") {
   for (int i = 0; i < keys; ++i) CHECK(h.ticked[key_number(i)].size() <= ticks_per_period + 1);
 }
 
+TEST_CASE("in a partition, the smaller side does not overwrite a key that is quiet on the other") {
+  house h{{.checkpoint = period}, {.hosts = 3, .has_relays = false}};
+  const std::string key = h.key_on(2);
+  h.tell(key, act::add);
+  for (const std::size_t other : {0U, 2U, 3U}) h.run.cut(1, other), h.run.cut(other, 1);
+  h.run.advance(40s);
+  h.tell(key, act::add, 0);  // finds out that the other side has claimed the record
+  h.run.advance(3s);
+  for (int round = 1; round <= 3; ++round) {
+    h.send(1, visit{key, act::add, 1'000});
+    h.run.advance(4s);
+    CHECK(h.tell(key, act::add).count == 1 + round);
+    h.run.advance(4s);
+  }
+  h.send(1, visit{key, act::add, 1'000});
+  h.run.advance(8s);
+  h.send(1, visit{key, act::add, 1'000});
+  h.run.advance(8s);
+  CHECK(h.problems(1, "checkpoint").contains("on the larger side of a partition"));
+  h.run.mend();
+  h.run.advance(20s);
+  CHECK(h.tell(key).count == 4);
+}
+
+TEST_CASE("the return of a paused node does not cost the second instance its unsaved changes") {
+  for (const bool is_singleton : {false, true})
+    for (const act last : {act::add, act::erase}) {
+      house h{{.checkpoint = 10s}, {.hosts = 3}, is_singleton};
+      const std::size_t first = h.tell("a", act::add, 7).node;
+      h.run.advance(11s);
+      h.run.stall(first, 60s);
+      h.run.advance(55s);
+      const int count = h.tell("a", last, 100).count;
+      h.run.advance(35s);
+      CHECK(h.tell("a").count == count);
+    }
+}
+
+TEST_CASE("a state whose destination stops during the transfer is written by its old host") {
+  for (millis gap{0}; gap < 40ms; gap += 2ms) {
+    house h{{.checkpoint = period}, {.store_latency = 5ms, .bytes_per_ms = 20'000}, true};
+    const std::size_t holder = h.tell("x", act::fill, 500'000).node;
+    h.run.advance(2 * period);
+    h.tell("x", act::add, 7);
+    h.run.shut_down(holder);
+    h.run.advance(gap);
+    h.stop(3 - holder);
+    h.run.advance(26s);
+    h.start();
+    CHECK(h.tell("x").count == 7);
+  }
+}
+
+TEST_CASE("many moves during one outage of the store lose no change") {
+  house h{{.checkpoint = 100ms}};
+  const std::string key = h.key_on(1);
+  h.store().outage(true);
+  for (int move = 0; move < 40; ++move) {
+    h.tell(key, act::add);
+    if (move % 2 == 0) h.run.drain(1);
+    else h.run.undrain(1);
+    h.run.advance(1s);
+  }
+  h.store().outage(false);
+  h.run.advance(2s);
+  CHECK(h.tell(key).count == 40);
+}
+
 TEST_CASE("a checkpoint is migrated when it is restored, and an unreadable one is kept") {
   house h{{.checkpoint = period}, {.hosts = 1}};
   h.tell("a", act::add, 9);

@@ -3,6 +3,7 @@
 
 #include "changing_cluster.hpp"
 
+#include <coppice/actors/detail/core.hpp>
 #include <coppice/actors/detail/failure_account_private.hpp>
 #include <coppice/runtime/single/singleton.hpp>
 #include <coppice/supervision/in_memory.hpp>

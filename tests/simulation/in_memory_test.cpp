@@ -70,6 +70,23 @@ TEST_CASE("an in-memory singleton starts only when its predecessor's state has a
   CHECK(h.starts["0"] > 2);
 }
 
+TEST_CASE("a singleton keeps its state if another node gets its lease after an outage") {
+  for (const millis checkpoint : {0ms, 1'000ms}) {
+    house h{{.checkpoint = checkpoint}, {.hosts = 3}, true};
+    const std::size_t holder = h.tell("x", act::add).node;
+    h.store().outage("node-" + std::to_string(holder), true);
+    h.store().outage(true);
+    h.run.advance(2s);
+    h.tell("x", act::add);
+    h.run.advance(20s);
+    h.store().outage(false);
+    const seen after = h.tell("x", act::add);
+    CHECK(after.node != holder);
+    CHECK(after.count == 3);
+    CHECK(after.recoveries == 0);
+  }
+}
+
 TEST_CASE("the timers that handlers have set travel with their remaining time and their phase") {
   house h{{}};
   const millis began = h.now();
@@ -200,12 +217,14 @@ TEST_CASE("an actor with a state is not passivated until it erases that") {
   CHECK(h.starts["b"] == 2);
 }
 
-TEST_CASE("a crash loses in-memory state, and `stop` does not") {
+TEST_CASE("a crash loses in-memory state, and `stop` loses neither that nor timers") {
   for (const restart policy : {restart::permanent, restart::transient}) {
     house h{{.child = {.restart = policy}, .passivate_after = 1s}};
     h.tell_all(keys, act::add);
+    h.tell_all(keys, act::set_alarm, 2'000);
     h.tell_all(keys, act::stop);
     h.run.advance(5s);
+    CHECK(h.rung.size() == keys);
     h.restart_hosts();
     CHECK(h.count_with(keys, 1) == keys);
     CHECK(h.ask(0, visit{"k0", act::crash}).error().code() == errc::crashed);

@@ -232,6 +232,13 @@ std::set<std::string> build_check::unreadable_groups() const {
   return ids;
 }
 
+std::set<std::string> build_check::in_memory_groups(const std::string& node) const {
+  std::set<std::string> paths;
+  if (previous_.contains(node))
+    for (const auto& [path, type] : previous_.at(node).in_memory) paths.insert(path);
+  return paths;
+}
+
 std::set<std::string> build_check::rollback_obstacles(const std::vector<std::string>& nodes) const {
   const bool is_foreseen =
       plan_.knows_all_nodes && !has_failed_ && found_.prevents_rollback.empty();

@@ -46,6 +46,8 @@ class build_check {
     return has_failed_ && !has_store_file_ && failed_programs_.empty() && !has_bad_settings() &&
            !plan_.next.empty();
   }
+  /// The paths of the `in_memory` groups that the node runs now.
+  std::set<std::string> in_memory_groups(const std::string& node) const;
   /// The groups in which unreadable records are no surprise.
   std::set<std::string> unreadable_groups() const;
   /// Reads the store again, and says what the previous builds of these nodes could not read now.

@@ -3,6 +3,7 @@
 #include <coppice/runtime/command/deploy/node_watch.hpp>
 #include <coppice/runtime/command/deploy/program_check_private.hpp>
 #include <coppice/runtime/command/deploy/rollback_private.hpp>
+#include <coppice/runtime/command/deploy/state_evacuation_private.hpp>
 #include <coppice/runtime/command/steer.hpp>
 #include <coppice/runtime/command/steer_private.hpp>
 #include <coppice/runtime/command/stop_signals.hpp>
@@ -262,6 +263,16 @@ int restart_command::run(const build_check& check, const restart_request& reques
       steps.resume(std::chrono::steady_clock::now());
     }
     if (next.what == kind::wait) continue;
+    if (const auto node = up_.running_entry(next.node);
+        node && next.what != kind::start && !request.accepts_unreadable && file_is_unchanged()) {
+      const std::string stranded =
+          evacuate_states(config_, *node, check.in_memory_groups(next.node));
+      if (!stranded.empty())
+        return give_up(
+            check, next.node + " is not stopped, because that would lose state: " + stranded,
+            "No further node was touched. To discard that state, add --accept-unreadable.");
+      steps.resume(std::chrono::steady_clock::now());
+    }
     if (const int code = perform(next)) return code;
     current_ = next.node;
     touched_.insert(next.node);

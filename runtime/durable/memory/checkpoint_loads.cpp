@@ -15,7 +15,7 @@
 namespace coppice::detail {
 
 void checkpointed_states::read(const entry_ptr& e, bool with_catalog) {
-  e->rules.begin(checkpoint_state::step::read);
+  e->rules.begin(checkpoint_state::step::read, group_.now());
   set_weight(*e, e->bytes + 1);
   if (!e->is_dropped) failing_->add(e->place->key, group_.now() + patience_ms, {});
   const std::string removed = with_catalog ? removed_fields_key(id_) : "";
@@ -36,12 +36,13 @@ void checkpointed_states::on_record(const entry_ptr& e, const store::record& fou
   if (!record) return on_unreadable(e, record.error());
   const stored_schema as{record->shape, record->names};
   if (!record->erased && !has_catalog && has_renamed_fields(as, *use_.of)) return read(e, true);
-  // The record of a durable actor has no header.
-  memory_header header{.id = record->erased ? checkpoint_lineage::no_state : 1};
+  memory_header header{.id = record->erased ? checkpoint_lineage::no_state
+                                            : checkpoint_lineage::no_header};
   if (!record->erased && !table.checkpoint.empty() && !read_value(table.checkpoint, header))
     return on_unreadable(e, {errc::invalid, "it is damaged"});
   const bool was_known = e->rules.is_known(), is_start = e->rules.wants_load();
-  if (e->rules.on_read(found.version, header.id) || e->is_dropped) {
+  if (e->rules.on_read(found.version, header.id) == checkpoint_state::verdict::keep ||
+      e->is_dropped) {
     if (!e->is_dropped && !e->rules.is_behind()) failing_->remove(e->place->key);
     return finish(e);
   }
@@ -61,12 +62,22 @@ void checkpointed_states::on_record(const entry_ptr& e, const store::record& fou
   failing_->remove(key);
   offer(*e->place, std::move(*state));
   if (is_found_by_scan) setup_.host->start(key);
-  // If both instances claimed the record after each conflict, neither would ever write a change.
-  if (!record->erased && (is_start || setup_.host->reach() > header.reach)) {
-    e->rules.on_change(group_.now());
-    e->rules.hurry(group_.now());
-  }
+  if (!record->erased) contest(*e, header, is_start);
   finish(e);
+}
+
+/// If both instances claimed the record after each conflict, neither would ever write a change.
+/// Between nodes that reach each other, the placement ends one of them.
+void checkpointed_states::contest(entry& e, const memory_header& found, bool is_start) {
+  const bool is_cut_off = !is_start && !setup_.host->reaches(found.node);
+  if (is_start || (is_cut_off && setup_.host->reach() > found.reach)) {
+    e.rules.on_change(group_.now());
+    e.rules.hurry(group_.now());
+  } else if (is_cut_off && setup_.host->reach() < found.reach) {
+    e.rules.yield();
+    failing_->add(e.place->key, group_.now() + patience_ms,
+                  "it also runs on " + found.node + ", on the larger side of a partition");
+  }
 }
 
 void checkpointed_states::on_unreadable(const entry_ptr& e, const error& why) {

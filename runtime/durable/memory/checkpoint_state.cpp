@@ -8,8 +8,14 @@ namespace coppice::detail {
 
 namespace {
 
-/// Beyond this, the oldest unconfirmed id is dropped. If it was written, the instance restarts.
-constexpr std::size_t max_lineage_ids = 16;
+/// Each move during an outage adds one. If a dropped one was written, the instance restarts.
+constexpr std::size_t max_lineage_ids = 1'000;
+
+void add_id(std::vector<std::uint64_t>& to, std::uint64_t id) {
+  std::erase(to, id);
+  if (to.size() == max_lineage_ids) to.pop_back();
+  to.push_back(id);
+}
 
 }  // namespace
 
@@ -37,41 +43,57 @@ void checkpoint_state::on_release(bool is_kept, tick now) noexcept {
   if (!is_kept) due_at_ = 0;
 }
 
-checkpoint_lineage checkpoint_state::hand_over() {
-  is_paused_ = true;
+void checkpoint_state::want_check() noexcept {
+  wants_check_ = is_known_;
+  yields_ = false;
+}
+
+checkpoint_lineage checkpoint_state::hand_over(std::uint64_t id) {
+  is_sent_ = true;
   checkpoint_lineage passed = lineage_;
-  passed.is_behind = is_behind() || wants_check_ || step_ != step::none;
+  passed.is_behind = is_behind() || wants_check_ || has_lost_ || step_ != step::none;
+  if (is_behind() && !passed.ids.empty()) add_id(passed.ids, id);
   passed.needs_tombstone = passed.needs_tombstone || (passed.version == 0 && passed.ids.size() > 1);
   return passed;
 }
 
+void checkpoint_state::resume() noexcept {
+  is_sent_ = false;
+  next_id_ = 0;
+  wants_check_ = wants_check_ || has_lost_;
+}
+
 checkpoint_state::step checkpoint_state::next(tick now) const noexcept {
-  if (step_ != step::none || is_paused_ || now < retry_at_) return step::none;
+  if (step_ != step::none || now < retry_at_) return step::none;
   if (wants_load_ || has_conflict_) return step::read;
-  if (due_at_ != 0 && now >= due_at_) return step::snapshot;
+  if (due_at_ != 0 && now >= due_at_) return yields_ ? step::check : step::snapshot;
   return wants_check_ ? step::check : step::none;
 }
 
 tick checkpoint_state::next_due() const noexcept {
-  if (step_ != step::none || is_paused_) return 0;
+  if (step_ != step::none) return 0;
   if (wants_load_ || has_conflict_ || wants_check_) return retry_at_;
   return due_at_ == 0 ? 0 : std::max(due_at_, retry_at_);
 }
 
-void checkpoint_state::begin(step what) noexcept {
+void checkpoint_state::begin(step what, tick now) noexcept {
   step_ = what;
   if (what != step::snapshot) wants_check_ = false;
+  if (what == step::check && yields_ && due_at_ != 0) due_at_ = now + period_;
+}
+
+std::uint64_t checkpoint_state::next_id(std::uint64_t unused) noexcept {
+  if (next_id_ == 0) next_id_ = std::max(unused, checkpoint_lineage::no_header + 1);
+  return next_id_;
 }
 
 bool checkpoint_state::begin_write(std::uint64_t id) {
-  std::vector<std::uint64_t>& ids = lineage_.ids;
   due_at_ = 0;
-  const bool is_needed = ids.size() != 1 || ids.front() != id;
+  const bool is_needed = id != checkpoint_lineage::no_state || lineage_.ids != std::vector{id};
   step_ = is_needed ? step::write : step::none;
   if (!is_needed) return false;
   wants_check_ = false;
-  if (ids.size() == max_lineage_ids) ids.erase(ids.begin() + 1);
-  ids.push_back(id);
+  add_id(lineage_.ids, id);
   return true;
 }
 
@@ -85,6 +107,8 @@ void checkpoint_state::on_reply(std::uint64_t version, bool is_deleted, tick now
   }
   lineage_.version = is_deleted ? 0 : version;
   lineage_.ids.erase(lineage_.ids.begin(), lineage_.ids.end() - 1);
+  has_lost_ = false;
+  if (!is_sent_) next_id_ = 0;
 }
 
 void checkpoint_state::on_failure(tick now) noexcept {
@@ -94,17 +118,27 @@ void checkpoint_state::on_failure(tick now) noexcept {
   if (failed == step::snapshot || failed == step::write) due_at_ = now + period_;
 }
 
-bool checkpoint_state::on_read(std::uint64_t version, std::uint64_t id) {
+checkpoint_state::verdict checkpoint_state::on_read(std::uint64_t version, std::uint64_t id) {
   const std::vector<std::uint64_t>& ids = lineage_.ids;
-  const bool is_own =
-      !std::exchange(wants_load_, false) && (ids.empty() || std::ranges::count(ids, id) > 0);
+  const bool is_start = std::exchange(wants_load_, false);
+  // The successor may have erased the state, and may not know this node's writes.
+  const bool is_own = is_sent_
+                          ? id != checkpoint_lineage::no_state && std::ranges::contains(ids, id)
+                          : !is_start && (ids.empty() || std::ranges::contains(ids, id));
   step_ = step::none;
-  has_conflict_ = false;
+  has_conflict_ = yields_ = false;
+  has_lost_ = !is_start && (has_lost_ || !is_own);
+  if (!is_own) due_at_ = 0;
+  if (is_sent_ && !is_own) return verdict::keep;
+  if (!is_sent_) next_id_ = 0;
   is_known_ = true;
   lineage_.version = version;
   lineage_.ids = {id};
-  if (!is_own) due_at_ = 0;
-  return is_own;
+  return is_own ? verdict::keep : verdict::restore;
+}
+
+bool checkpoint_state::is_older_than(const checkpoint_lineage& other) const noexcept {
+  return other.version > lineage_.version || (other.version == lineage_.version && has_lost_);
 }
 
 bool checkpoint_state::is_behind() const noexcept {

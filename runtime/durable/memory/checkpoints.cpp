@@ -3,13 +3,11 @@
 #include <coppice/runtime/durable/memory/checkpoints_private.hpp>
 
 #include <coppice/actors/detail/deadline.hpp>
-#include <coppice/actors/detail/key_id_private.hpp>
-#include <coppice/actors/log.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
 #include <coppice/runtime/durable/store_keys_private.hpp>
+#include <coppice/supervision/groups/detail/node_context.hpp>
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 namespace coppice::detail {
@@ -45,7 +43,7 @@ checkpointed_states::entry_ptr checkpointed_states::find(const memory_place& pla
 /// The replies for an earlier entry of the key are ignored from now on.
 checkpointed_states::entry_ptr checkpointed_states::add(std::shared_ptr<memory_place> place) {
   entry_ptr& e = entries_[place->key];
-  if (e) e->is_dropped = true, e->rules.hand_over();
+  if (e) e->is_dropped = true, e->rules.forget();
   std::string record = actor_record_key(id_, place->key);
   const std::size_t index = store_.index_of(record);
   e = std::make_shared<entry>(
@@ -87,9 +85,19 @@ bool checkpointed_states::is_stored(const std::string& key) const {
   return found != entries_.end() && found->second->rules.is_stored();
 }
 
-checkpoint_lineage checkpointed_states::on_packed(memory_place& place) {
+checkpoint_lineage checkpointed_states::on_packed(memory_place& place, bool has_object) {
   const entry_ptr e = find(place);
-  return e ? e->rules.hand_over() : checkpoint_lineage{};
+  if (!e) return {};
+  return e->rules.hand_over(has_object ? e->rules.next_id(registry_.unique_id())
+                                       : checkpoint_lineage::no_state);
+}
+
+bool checkpointed_states::prefers(const std::string& key, packed_state& other) {
+  const auto found = entries_.find(key);
+  if (found == entries_.end()) return true;
+  if (!found->second->rules.is_older_than(other.lineage)) return check(key), false;
+  other.header.recoveries = std::max(other.header.recoveries, found->second->recoveries) + 1;
+  return true;
 }
 
 void checkpointed_states::on_back(memory_place& place) {
@@ -111,6 +119,7 @@ void checkpointed_states::on_dropped(memory_place& place) {
   entries_.erase(place.key);
   failing_->remove(place.key);
   e->is_dropped = true;
+  if (place.is_sent) e->rules.forget();
   e->rules.hurry(group_.now());
   advance(e);
 }
@@ -158,7 +167,9 @@ void checkpointed_states::pump(std::size_t index) {
     if (next == checkpoint_step::none) advance(e);
     else if (next == checkpoint_step::read) read(e);
     else if (next == checkpoint_step::snapshot) take_snapshot(e);
-    else e->rules.begin(next), send(e, {e->record, e->rules.lineage().version, {}, true});
+    else
+      e->rules.begin(next, group_.now()),
+          send(e, {e->record, e->rules.lineage().version, {}, true});
   }
   if (on.in_flight < checkpoint_window) scan(index);
 }
@@ -178,11 +189,8 @@ void checkpointed_states::finish(const entry_ptr& e) {
 }
 
 void checkpointed_states::fail(const entry_ptr& e, const error& why) {
-  const std::string key = id_of_key(e->place->key), text = why.message();
-  const std::array fields{log_field{"key", key}, log_field{"why", text}};
-  if ((e->is_dropped || failing_->add(e->place->key, group_.now() + patience_ms, text)) &&
-      listens(group_, log_level::error))
-    log(group_, log_level::error, "a checkpoint has failed", fields);
+  if (e->is_dropped || failing_->add(e->place->key, group_.now() + patience_ms, why.message()))
+    log_error("a checkpoint has failed", e->place->key, why.message());
   e->rules.on_failure(group_.now());
   finish(e);
 }
@@ -192,14 +200,15 @@ void checkpointed_states::fail(const entry_ptr& e, const error& why) {
 /// Whoever has the state encodes it. If nobody has, the actor has crashed.
 void checkpointed_states::take_snapshot(const entry_ptr& e) {
   memory_place& place = *e->place;
-  const memory_header base{.id = std::max<std::uint64_t>(registry_.unique_id(), 2),
-                           .reach = setup_.host->reach()};
+  const memory_header base{.id = e->rules.next_id(registry_.unique_id()),
+                           .reach = setup_.host->reach(),
+                           .node = context_of(group_).node};
   const auto encode = [&of = setup_.of, &here = group_, base](const state_view& state) {
     const memory_codec codec{of, here};
     return state.object ? codec.record_of(state, row_value(codec.header_of(state, base)))
                         : std::string{};
   };
-  e->rules.begin(checkpoint_step::snapshot);
+  e->rules.begin(checkpoint_step::snapshot, group_.now());
   set_weight(*e, e->bytes + 1);
   std::unique_lock lock{place.mutex};
   if (place.waiting) {
@@ -279,13 +288,10 @@ task<> checkpointed_states::flush() {
     co_await flushed;
     flushed_ = nullptr;
   }
-  const auto unsaved = std::ranges::count_if(entries_, [](const auto& each) {
-    return !each.second->place->is_sent && each.second->rules.is_behind();
-  });
-  const std::array fields{log_field{"keys", unsaved}};
-  if (unsaved > 0 && listens(group_, log_level::error))
-    log(group_, log_level::error,
-        "the group has ended before the store had confirmed its last checkpoints", fields);
+  const auto is_unsaved = [](const auto& each) { return each.second->rules.is_behind(); };
+  if (const auto first = std::ranges::find_if(entries_, is_unsaved); first != entries_.end())
+    log_error("the group has ended without its last checkpoints", first->first,
+              "keys like this one: " + std::to_string(std::ranges::count_if(entries_, is_unsaved)));
 }
 
 void checkpointed_states::cancel_flush() {

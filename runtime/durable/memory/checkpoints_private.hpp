@@ -66,7 +66,8 @@ class checkpointed_states final : public packed_states {
   bool is_stored(const std::string& key) const override;
   void on_back(memory_place& place) override;
   void on_dropped(memory_place& place) override;
-  checkpoint_lineage on_packed(memory_place& place) override;
+  checkpoint_lineage on_packed(memory_place& place, bool has_object) override;
+  bool prefers(const std::string& key, packed_state& other) override;
   void on_unpacked(const std::shared_ptr<memory_place>& place, packed_state&& packed) override;
 
   entry_ptr find(const memory_place& place) const;
@@ -87,6 +88,7 @@ class checkpointed_states final : public packed_states {
   // checkpoint_loads.cpp
   void read(const entry_ptr& e, bool with_catalog = false);
   void on_record(const entry_ptr& e, const store::record& found, bool has_catalog);
+  void contest(entry& e, const memory_header& found, bool is_start);
   void on_unreadable(const entry_ptr& e, const error& why);
   void scan(std::size_t index);
 

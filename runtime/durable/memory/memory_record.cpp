@@ -74,8 +74,15 @@ result<std::vector<std::byte>> packed_states::encode(memory_place& place, const 
   if (!record) return record.error();
   std::vector<std::byte> bytes;
   writer to{bytes};
-  detail::encode(to, packed_state{codec.header_of(state), std::move(*record), on_packed(place)});
+  detail::encode(to, packed_state{codec.header_of(state), std::move(*record),
+                                  on_packed(place, state.object != nullptr)});
   return bytes;
+}
+
+bool packed_states::prefers(const std::string& key, packed_state& other) {
+  if (!other.record.empty())
+    log_error("the state of a second instance is lost", key, "the instance on this node continues");
+  return false;
 }
 
 result<void> packed_states::decode(const std::string& key, std::span<const std::byte> bytes,
@@ -83,7 +90,7 @@ result<void> packed_states::decode(const std::string& key, std::span<const std::
   packed_state packed;
   if (reader from = bounded_reader(bytes); !detail::decode(from, packed))
     return error{errc::invalid, from.failure()};
-  if (packed.record.empty() && is_taken) return {};
+  if (holds(key) ? !prefers(key, packed) : packed.record.empty() && is_taken) return {};
   dedup_table unused;
   const result<stored_record> record = parse_record(packed.record, unused);
   if (!record) return record.error();

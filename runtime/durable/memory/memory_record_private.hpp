@@ -27,8 +27,9 @@ struct stored_timer {
 struct memory_header {
   std::uint64_t id = 0;  ///< of the checkpoint
   std::uint64_t recoveries = 0;
-  std::uint32_t reach = 0;  ///< of its writer; see `memory_host`
+  std::uint32_t reach = 0;  ///< of its node; see `memory_host`
   std::vector<stored_timer> timers{};
+  std::string node{};  ///< its writer
 };
 
 /// What a transfer carries.
@@ -64,7 +65,9 @@ class packed_states : public memory_states {
   result<void> decode(const std::string& key, std::span<const std::byte> bytes, ref_port& refs,
                       bool is_taken) final;
 
-  virtual checkpoint_lineage on_packed(memory_place&) { return {}; }
+  virtual checkpoint_lineage on_packed(memory_place&, bool /*has_object*/) { return {}; }
+  /// Whether the state of another instance replaces the one that this node has.
+  virtual bool prefers(const std::string& key, packed_state& other);
   virtual void on_unpacked(const std::shared_ptr<memory_place>&, packed_state&&) {}
 };
 

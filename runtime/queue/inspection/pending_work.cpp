@@ -167,6 +167,8 @@ class pending_work_search {
 result<pending_work> find_pending_work(const inspection_access& cluster, const std::string& group,
                                        const std::string& key) try {
   receiver_ptr declared = durable_registry::of(cluster.home).receiver_named(group);
+  // A group with checkpoints has neither an outbox nor an inbox.
+  if (!declared && durable_registry::of(cluster.home).rows_of(group)) return pending_work{};
   if (!declared) return error{errc::not_found, "this node has no durable group '" + group + "'"};
   return pending_work_search{cluster, std::move(declared), key}.run();
 } catch (const bad_result& failure) {

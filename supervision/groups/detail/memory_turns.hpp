@@ -22,8 +22,8 @@ namespace detail {
 template <auto Member, class Type>
 consteval bool checked_member() {
   static_assert(encodable<Type>,
-                "coppice: this member of an in_memory actor's state cannot be encoded; keep it in "
-                "the actor's class, and create it in `started()`");
+                "coppice: this member of an in_memory actor's state cannot be encoded: change its "
+                "type as the next error says, or keep it in the actor's class");
   return checked_to_travel<Type>();
 }
 template <class State, class... Types, std::size_t... Index>
