@@ -57,7 +57,7 @@ class Service(Launched):
         paths = [f"/load/{group}?first={n}&step={CALLERS}&keys={keys}&ms={ms}&bytes={size}"
                  for n in range(CALLERS)]
         with ThreadPoolExecutor(CALLERS) as pool:
-            parts = list(pool.map(lambda path: self.call("GET", path), paths))
+            parts = list(pool.map(self.call, ["GET"] * CALLERS, paths))
         return sum(x["requests"] for x in parts), sum(x["sum"] for x in parts)
 
     def reports(self) -> list[Any]:

@@ -12,7 +12,6 @@
 namespace live {
 
 using namespace std::chrono_literals;
-using coppice::done;
 using coppice::ref;
 using coppice::result;
 using coppice::task;

@@ -203,8 +203,7 @@ bool keyed_group::router::may_recover(const std::string& key) {
   return rules().is_settled() && hold_ == group_hold::none && serves(key);
 }
 
-/// That host has not known this node, and may have run its keys meanwhile.
-void keyed_group::router::on_new_session() {
+void keyed_group::router::on_doubt() {
   if (group_.memory_) group_.memory_->check_all();
 }
 

@@ -481,8 +481,8 @@ void keyed_group::child_report(control_node& report) {
         router_->on_lease_lost();
       send_reopen(*e->key);  // another node may serve it by now
     } else if (report.report == report_kind::ended && report.reason.clean() &&
-               e->actor->handled() > 0 && cell_->state() == cell_state::running &&
-               holds_state(*e->key) && supervises(*e) &&
+               e->actor->handled() > 0 && cell_->state() == cell_state::running && memory_ &&
+               memory_->has_state(*e->key) && supervises(*e) &&
                options_of(e->index).restart == restart::transient) {
       leave(*e);  // it gets a successor, or its timers would never fire
     }

@@ -73,7 +73,9 @@ memory_place* memory_states::find(const std::string& key) const {
 
 std::shared_ptr<memory_place> memory_states::place_of(const std::string& key) {
   std::shared_ptr<memory_place>& place = places_[key];
-  if (!place) place = std::make_shared<memory_place>(key, *this);
+  if (place) return place;
+  place = std::make_shared<memory_place>(key, *this);
+  place->self = place;
   return place;
 }
 
@@ -84,10 +86,12 @@ std::shared_ptr<memory_place> memory_states::place_for_actor(const std::string& 
   return place;
 }
 
-bool memory_states::holds(const std::string& key) const {
+bool memory_states::has_state(const std::string& key) const {
   memory_place* const place = find(key);
-  return place && (has_object(*place) || is_stored(key));
+  return place && has_object(*place);
 }
+
+bool memory_states::holds(const std::string& key) const { return has_state(key) || is_stored(key); }
 
 bool memory_states::has_cargo(const std::string& key) const {
   if (holds(key)) return true;

@@ -46,7 +46,7 @@ struct kept_state {
 };
 
 /// Where the group and the incarnations of one key's actor exchange its state.
-struct memory_place : state_place, std::enable_shared_from_this<memory_place> {
+struct memory_place : state_place {
   memory_place(std::string its_key, memory_states& in);
 
   /// Runs `f(keeper)` on the actor's thread, unless the incarnation ends first. Under the mutex.
@@ -57,9 +57,10 @@ struct memory_place : state_place, std::enable_shared_from_this<memory_place> {
   /// Runs `f(states, place)` on the group's thread, unless the group ends first.
   template <class F>
   void post_to_group(F f) {
-    group.post([self = shared_from_this(), body = std::move(f)] { body(*self->states, *self); });
+    group.post([kept = self.lock(), body = std::move(f)] { body(*kept->states, *kept); });
   }
 
+  std::weak_ptr<memory_place> self;
   const std::string key;
   const memory_class& of;
   const incarnation_ref group;
@@ -116,7 +117,8 @@ class memory_states {
 
   /// For an actor that is about to be created.
   std::shared_ptr<memory_place> place_for_actor(const std::string& key);
-  /// Whether the key has a state, so that its actor must not be passivated.
+  bool has_state(const std::string& key) const;
+  /// The same, or its checkpoint has yet to be deleted. Its actor must not be passivated.
   bool holds(const std::string& key) const;
   /// Whether its successor would get a state or timers.
   bool has_cargo(const std::string& key) const;

@@ -58,6 +58,10 @@ placement_shell::~placement_shell() {
 
 void placement_shell::update(std::shared_ptr<const group_members> members) {
   if (!members) return;
+  const auto is_lost = [&members](const placement_member& m) {
+    return m.node != placement::here && m.is_host() && !members->hosts.contains(m.node);
+  };
+  if (std::ranges::any_of(rules_.members(), is_lost)) router_.on_doubt();
   members_ = std::move(members);
   std::erase_if(hosts_, [this](const auto& each) { return !members_->hosts.contains(each.first); });
   for (const auto& [node, there] : members_->hosts)
@@ -152,7 +156,7 @@ void placement_shell::on_report(question& answered) {
       if (each.as != key_listing::gone && router_.runs(each.key))
         rules_.reports().add_duplicate(answered.node, each.key);
   }
-  if (said.session != std::get<0>(before)) router_.on_new_session();
+  if (said.session != std::get<0>(before)) router_.on_doubt();
   const bool affects_all =
       before != std::tuple{said.session, said.knows_sender, rules_.routes_version()};
   router_.on_placement(affects_all || !report ? nullptr : &report->changes);

@@ -35,8 +35,9 @@ class placement_shell {
     virtual bool runs(const std::string&) { return false; }
     /// The owner of a key that this node lists has its own instance.
     virtual void on_duplicate(const std::string&) {}
-    /// A host has answered for the first time since it has met this node, or met it again.
-    virtual void on_new_session() {}
+    /// A host has disappeared without a drain, or has not known this node. It may have run this
+    /// node's keys.
+    virtual void on_doubt() {}
   };
 
   placement_shell(cell& group, owner& router, placement_kind kind, bool has_role);
@@ -47,7 +48,7 @@ class placement_shell {
   placement& rules() noexcept { return rules_; }
   const placement& rules() const noexcept { return rules_; }
 
-  /// These two do not call the owner.
+  /// These two call nothing of the owner but `on_doubt`.
   void update(std::shared_ptr<const group_members> members);
   /// To be called after an event has been given to `rules`.
   void publish();

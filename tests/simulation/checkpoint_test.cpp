@@ -218,28 +218,48 @@ TEST_CASE("in a partition, the larger side keeps writing its checkpoints") {
   for (int i = 0; i < keys; ++i) CHECK(h.ticked[key_number(i)].size() <= ticks_per_period + 1);
 }
 
-TEST_CASE("in a partition, the smaller side does not overwrite a key that is quiet on the other") {
-  house h{{.checkpoint = period}, {.hosts = 3, .has_relays = false}};
-  const std::string key = h.key_on(2);
+TEST_CASE("a node that returns from a pause writes checkpoints again if its peers have stopped") {
+  house h{{.checkpoint = period}};
+  const std::string key = h.key_on(1);
   h.tell(key, act::add);
-  for (const std::size_t other : {0U, 2U, 3U}) h.run.cut(1, other), h.run.cut(other, 1);
+  h.run.advance(2 * period);
+  h.run.stall(1, 100s);
   h.run.advance(40s);
-  h.tell(key, act::add, 0);  // finds out that the other side has claimed the record
-  h.run.advance(3s);
-  for (int round = 1; round <= 3; ++round) {
-    h.send(1, visit{key, act::add, 1'000});
-    h.run.advance(4s);
-    CHECK(h.tell(key, act::add).count == 1 + round);
-    h.run.advance(4s);
-  }
-  h.send(1, visit{key, act::add, 1'000});
-  h.run.advance(8s);
-  h.send(1, visit{key, act::add, 1'000});
-  h.run.advance(8s);
-  CHECK(h.problems(1, "checkpoint").contains("on the larger side of a partition"));
+  h.tell(key, act::add);
+  h.stop(2);
+  h.stop(3);
+  h.run.advance(70s);
+  h.tell(key, act::add);
+  h.run.advance(2 * period);
+  CHECK_FALSE(h.ask(0, visit{key, act::crash}));
+  CHECK(h.tell(key).count == 3);
+}
+
+TEST_CASE("the state that an old host has taken back does not replace its successor's") {
+  house h{{.checkpoint = period}, {.hosts = 2, .has_relays = false}};
+  const std::string key = h.key_on(1);
+  h.tell(key, act::add, 7);
+  h.run.advance(2 * period);
+  h.run.drain(1);
+  REQUIRE(h.run.advance_until([&] { return h.starts[key] == 2; }, 5s));
+  h.run.cut(2, 1);  // the receipt is lost, and so is the old host after a while
+  h.tell(key, act::erase);
+  h.run.advance(period + 100ms);
+  REQUIRE(h.tell(key, act::add, 100).node == 2);
   h.run.mend();
   h.run.advance(20s);
-  CHECK(h.tell(key).count == 4);
+  CHECK(h.tell(key).count == 100);
+}
+
+TEST_CASE("a transient actor that erases its state and stops is not started again") {
+  house h{{.child = {.restart = restart::transient}, .checkpoint = period}};
+  h.tell("a", act::add);
+  h.run.advance(2 * period);
+  h.tell("a", act::erase);
+  h.tell("a", act::stop);
+  h.run.advance(5s);
+  CHECK(h.starts["a"] == 1);
+  CHECK(record_of(h, "a").version == 0);
 }
 
 TEST_CASE("the return of a paused node does not cost the second instance its unsaved changes") {

@@ -16,6 +16,7 @@
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
+#include <optional>
 #include <ostream>
 #include <set>
 #include <thread>
@@ -263,17 +264,21 @@ int restart_command::run(const build_check& check, const restart_request& reques
       steps.resume(std::chrono::steady_clock::now());
     }
     if (next.what == kind::wait) continue;
-    if (const auto node = up_.running_entry(next.node);
-        node && next.what != kind::start && !request.accepts_unreadable && file_is_unchanged()) {
+    const auto node = up_.running_entry(next.node);
+    std::optional<state_evacuation> evacuation;
+    if (node && next.what != kind::start && !request.accepts_unreadable) {
       const std::string stranded =
-          evacuate_states(config_, *node, check.in_memory_groups(next.node));
-      if (!stranded.empty())
+          evacuation.emplace(config_, *node, to_).run(check.in_memory_groups(next.node));
+      if (!stranded.empty()) {
+        evacuation.reset();
         return give_up(
             check, next.node + " is not stopped, because that would lose state: " + stranded,
             "No further node was touched. To discard that state, add --accept-unreadable.");
+      }
       steps.resume(std::chrono::steady_clock::now());
     }
     if (const int code = perform(next)) return code;
+    if (evacuation) evacuation->on_stopping();
     current_ = next.node;
     touched_.insert(next.node);
     if (next.what == kind::restart) restarted_.push_back(next.node);

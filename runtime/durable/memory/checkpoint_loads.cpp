@@ -15,7 +15,7 @@
 namespace coppice::detail {
 
 void checkpointed_states::read(const entry_ptr& e, bool with_catalog) {
-  e->rules.begin(checkpoint_state::step::read, group_.now());
+  e->rules.begin(checkpoint_state::step::read);
   set_weight(*e, e->bytes + 1);
   if (!e->is_dropped) failing_->add(e->place->key, group_.now() + patience_ms, {});
   const std::string removed = with_catalog ? removed_fields_key(id_) : "";
@@ -62,22 +62,16 @@ void checkpointed_states::on_record(const entry_ptr& e, const store::record& fou
   failing_->remove(key);
   offer(*e->place, std::move(*state));
   if (is_found_by_scan) setup_.host->start(key);
-  if (!record->erased) contest(*e, header, is_start);
-  finish(e);
-}
-
-/// If both instances claimed the record after each conflict, neither would ever write a change.
-/// Between nodes that reach each other, the placement ends one of them.
-void checkpointed_states::contest(entry& e, const memory_header& found, bool is_start) {
-  const bool is_cut_off = !is_start && !setup_.host->reaches(found.node);
-  if (is_start || (is_cut_off && setup_.host->reach() > found.reach)) {
-    e.rules.on_change(group_.now());
-    e.rules.hurry(group_.now());
-  } else if (is_cut_off && setup_.host->reach() < found.reach) {
-    e.rules.yield();
-    failing_->add(e.place->key, group_.now() + patience_ms,
-                  "it also runs on " + found.node + ", on the larger side of a partition");
+  // If both instances claimed the record after each conflict, neither would ever write a change.
+  // Between nodes that reach each other, the placement ends one of them.
+  const bool is_cut_off = !record->erased && !setup_.host->reaches(header.node);
+  if ((is_start && !record->erased) || (is_cut_off && setup_.host->reach() > header.reach)) {
+    e->rules.on_change(group_.now());
+    e->rules.hurry(group_.now());
+  } else if (is_cut_off) {
+    e->rules.give_way(group_.now());
   }
+  finish(e);
 }
 
 void checkpointed_states::on_unreadable(const entry_ptr& e, const error& why) {

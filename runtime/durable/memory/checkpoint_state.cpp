@@ -27,7 +27,7 @@ void checkpoint_state::inherit(checkpoint_lineage from, tick now) {
 }
 
 void checkpoint_state::on_change(tick now) noexcept {
-  if (due_at_ == 0 && is_known_) due_at_ = now + period_;
+  if (due_at_ == 0 && is_known_) due_at_ = std::max(now + period_, earliest_due_);
 }
 
 void checkpoint_state::hurry(tick now) noexcept {
@@ -43,15 +43,10 @@ void checkpoint_state::on_release(bool is_kept, tick now) noexcept {
   if (!is_kept) due_at_ = 0;
 }
 
-void checkpoint_state::want_check() noexcept {
-  wants_check_ = is_known_;
-  yields_ = false;
-}
-
 checkpoint_lineage checkpoint_state::hand_over(std::uint64_t id) {
   is_sent_ = true;
   checkpoint_lineage passed = lineage_;
-  passed.is_behind = is_behind() || wants_check_ || has_lost_ || step_ != step::none;
+  passed.is_behind = is_behind() || wants_check_ || lineage_.has_lost || step_ != step::none;
   if (is_behind() && !passed.ids.empty()) add_id(passed.ids, id);
   passed.needs_tombstone = passed.needs_tombstone || (passed.version == 0 && passed.ids.size() > 1);
   return passed;
@@ -60,13 +55,13 @@ checkpoint_lineage checkpoint_state::hand_over(std::uint64_t id) {
 void checkpoint_state::resume() noexcept {
   is_sent_ = false;
   next_id_ = 0;
-  wants_check_ = wants_check_ || has_lost_;
+  wants_check_ = wants_check_ || lineage_.has_lost;
 }
 
 checkpoint_state::step checkpoint_state::next(tick now) const noexcept {
   if (step_ != step::none || now < retry_at_) return step::none;
   if (wants_load_ || has_conflict_) return step::read;
-  if (due_at_ != 0 && now >= due_at_) return yields_ ? step::check : step::snapshot;
+  if (due_at_ != 0 && now >= due_at_) return step::snapshot;
   return wants_check_ ? step::check : step::none;
 }
 
@@ -76,10 +71,9 @@ tick checkpoint_state::next_due() const noexcept {
   return due_at_ == 0 ? 0 : std::max(due_at_, retry_at_);
 }
 
-void checkpoint_state::begin(step what, tick now) noexcept {
+void checkpoint_state::begin(step what) noexcept {
   step_ = what;
   if (what != step::snapshot) wants_check_ = false;
-  if (what == step::check && yields_ && due_at_ != 0) due_at_ = now + period_;
 }
 
 std::uint64_t checkpoint_state::next_id(std::uint64_t unused) noexcept {
@@ -107,7 +101,7 @@ void checkpoint_state::on_reply(std::uint64_t version, bool is_deleted, tick now
   }
   lineage_.version = is_deleted ? 0 : version;
   lineage_.ids.erase(lineage_.ids.begin(), lineage_.ids.end() - 1);
-  has_lost_ = false;
+  lineage_.has_lost = false;
   if (!is_sent_) next_id_ = 0;
 }
 
@@ -126,8 +120,8 @@ checkpoint_state::verdict checkpoint_state::on_read(std::uint64_t version, std::
                           ? id != checkpoint_lineage::no_state && std::ranges::contains(ids, id)
                           : !is_start && (ids.empty() || std::ranges::contains(ids, id));
   step_ = step::none;
-  has_conflict_ = yields_ = false;
-  has_lost_ = !is_start && (has_lost_ || !is_own);
+  has_conflict_ = false;
+  lineage_.has_lost = !is_start && (lineage_.has_lost || !is_own);
   if (!is_own) due_at_ = 0;
   if (is_sent_ && !is_own) return verdict::keep;
   if (!is_sent_) next_id_ = 0;
@@ -137,8 +131,11 @@ checkpoint_state::verdict checkpoint_state::on_read(std::uint64_t version, std::
   return is_own ? verdict::keep : verdict::restore;
 }
 
-bool checkpoint_state::is_older_than(const checkpoint_lineage& other) const noexcept {
-  return other.version > lineage_.version || (other.version == lineage_.version && has_lost_);
+bool checkpoint_state::is_older_than(const checkpoint_lineage& other,
+                                     bool has_recovered) const noexcept {
+  if (other.has_lost) return false;
+  return lineage_.has_lost ? other.version >= lineage_.version
+                           : has_recovered && other.version > lineage_.version;
 }
 
 bool checkpoint_state::is_behind() const noexcept {

@@ -19,6 +19,7 @@ struct checkpoint_lineage {
   std::vector<std::uint64_t> ids{};
   bool is_behind = true;  ///< the record may lack a change
   bool needs_tombstone = false;  ///< a late write of a predecessor could create a deleted record
+  bool has_lost = false;  ///< a conflict, and has not written since
 };
 
 /// Decides when one key's record is read, written and checked, and whether its instance is
@@ -40,10 +41,9 @@ class checkpoint_state {
   void on_change(tick now) noexcept;
   /// A start needs the record.
   void want_load() noexcept { wants_load_ = true; }
-  /// Also ends `yield`.
-  void want_check() noexcept;
-  /// The record belongs to a larger side of a partition, so a change only causes a check.
-  void yield() noexcept { yields_ = true; }
+  void want_check() noexcept { wants_check_ = is_known_; }
+  /// Lets a rival that changes its state in each period write first.
+  void give_way(tick now) noexcept { earliest_due_ = now + (2 * period_); }
   /// A change is written now.
   void hurry(tick now) noexcept;
   /// The incarnation has ended, so a snapshot that it owes will not come.
@@ -58,7 +58,7 @@ class checkpoint_state {
   step next(tick now) const noexcept;
   /// When `next` has a step without a further event; zero: never.
   tick next_due() const noexcept;
-  void begin(step what, tick now) noexcept;
+  void begin(step what) noexcept;
   /// The id of the next checkpoint. Its retries have the same one.
   std::uint64_t next_id(std::uint64_t unused) noexcept;
   /// The snapshot is there. False: the store has it already.
@@ -74,8 +74,9 @@ class checkpoint_state {
   bool is_known() const noexcept { return is_known_; }
   bool wants_load() const noexcept { return wants_load_; }
   bool is_behind() const noexcept;
-  /// Whether the state of a second instance is newer than this one's.
-  bool is_older_than(const checkpoint_lineage& other) const noexcept;
+  /// Whether a second instance has a newer state. `has_recovered`: more often than this one, so it
+  /// is not an ancestor.
+  bool is_older_than(const checkpoint_lineage& other, bool has_recovered) const noexcept;
   /// Whether the store has a state, or is about to get a change.
   bool is_stored() const noexcept;
   const checkpoint_lineage& lineage() const noexcept { return lineage_; }
@@ -84,11 +85,10 @@ class checkpoint_state {
   tick period_;
   checkpoint_lineage lineage_{};
   tick due_at_ = 0;  ///< of the next snapshot; zero: the state is unchanged
-  tick retry_at_ = 0;
+  tick earliest_due_ = 0, retry_at_ = 0;
   step step_ = step::none;
   std::uint64_t next_id_ = 0;  ///< zero: none is chosen
-  bool is_known_ = false, is_sent_ = false, yields_ = false;
-  bool has_lost_ = false;  ///< a conflict, and has not written since
+  bool is_known_ = false, is_sent_ = false;
   bool wants_load_ = false, wants_check_ = false, has_conflict_ = false;
 };
 

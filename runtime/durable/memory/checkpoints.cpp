@@ -55,7 +55,7 @@ checkpointed_states::entry_ptr checkpointed_states::add(std::shared_ptr<memory_p
 
 void checkpointed_states::provide(memory_place& place) {
   entry_ptr e = find(place);
-  if (!e) e = add(place.shared_from_this());
+  if (!e) e = add(place.self.lock());
   e->rules.want_load();
   advance(e);
 }
@@ -95,8 +95,10 @@ checkpoint_lineage checkpointed_states::on_packed(memory_place& place, bool has_
 bool checkpointed_states::prefers(const std::string& key, packed_state& other) {
   const auto found = entries_.find(key);
   if (found == entries_.end()) return true;
-  if (!found->second->rules.is_older_than(other.lineage)) return check(key), false;
-  other.header.recoveries = std::max(other.header.recoveries, found->second->recoveries) + 1;
+  const entry& own = *found->second;
+  if (!own.rules.is_older_than(other.lineage, other.header.recoveries > own.recoveries))
+    return check(key), false;
+  other.header.recoveries = std::max(other.header.recoveries, own.recoveries) + 1;
   return true;
 }
 
@@ -167,9 +169,7 @@ void checkpointed_states::pump(std::size_t index) {
     if (next == checkpoint_step::none) advance(e);
     else if (next == checkpoint_step::read) read(e);
     else if (next == checkpoint_step::snapshot) take_snapshot(e);
-    else
-      e->rules.begin(next, group_.now()),
-          send(e, {e->record, e->rules.lineage().version, {}, true});
+    else e->rules.begin(next), send(e, {e->record, e->rules.lineage().version, {}, true});
   }
   if (on.in_flight < checkpoint_window) scan(index);
 }
@@ -208,7 +208,7 @@ void checkpointed_states::take_snapshot(const entry_ptr& e) {
     return state.object ? codec.record_of(state, row_value(codec.header_of(state, base)))
                         : std::string{};
   };
-  e->rules.begin(checkpoint_step::snapshot, group_.now());
+  e->rules.begin(checkpoint_step::snapshot);
   set_weight(*e, e->bytes + 1);
   std::unique_lock lock{place.mutex};
   if (place.waiting) {

@@ -30,6 +30,15 @@ class checkpointed_states final : public packed_states {
   task<> flush() override;
   void cancel_flush() override;
 
+ protected:
+  void provide(memory_place& place) override;
+  bool is_stored(const std::string& key) const override;
+  void on_back(memory_place& place) override;
+  void on_dropped(memory_place& place) override;
+  checkpoint_lineage on_packed(memory_place& place, bool has_object) override;
+  bool prefers(const std::string& key, packed_state& other) override;
+  void on_unpacked(const std::shared_ptr<memory_place>& place, packed_state&& packed) override;
+
  private:
   /// A checkpoint that has not been written or read for this long is a problem in the status.
   static constexpr tick patience_ms = 5'000;
@@ -62,14 +71,6 @@ class checkpointed_states final : public packed_states {
     checkpointed_states* owner = nullptr;
   };
 
-  void provide(memory_place& place) override;
-  bool is_stored(const std::string& key) const override;
-  void on_back(memory_place& place) override;
-  void on_dropped(memory_place& place) override;
-  checkpoint_lineage on_packed(memory_place& place, bool has_object) override;
-  bool prefers(const std::string& key, packed_state& other) override;
-  void on_unpacked(const std::shared_ptr<memory_place>& place, packed_state&& packed) override;
-
   entry_ptr find(const memory_place& place) const;
   entry_ptr add(std::shared_ptr<memory_place> place);
   void advance(const entry_ptr& e);
@@ -88,7 +89,6 @@ class checkpointed_states final : public packed_states {
   // checkpoint_loads.cpp
   void read(const entry_ptr& e, bool with_catalog = false);
   void on_record(const entry_ptr& e, const store::record& found, bool has_catalog);
-  void contest(entry& e, const memory_header& found, bool is_start);
   void on_unreadable(const entry_ptr& e, const error& why);
   void scan(std::size_t index);
 

@@ -140,8 +140,10 @@ class keyed_group : public supervisor {
               std::span<const moving_codec> timers = {}, const memory_class* memory = nullptr);
   ~keyed_group();
 
+  // NOLINTBEGIN(bugprone-derived-method-shadowing-base-method): hooks are found by name
   task<> stopping(const exit_reason& why);
   void killed();
+  // NOLINTEND(bugprone-derived-method-shadowing-base-method)
 
   using supervisor::on;
   void on(const reopen& r);
