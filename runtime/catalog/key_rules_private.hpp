@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/store/detail/store.hpp>
-#include <coppice/supervision/detail/key_definition.hpp>
+#include <coppice/supervision/groups/detail/key_definition.hpp>
 
 #include <cstdint>
 #include <set>

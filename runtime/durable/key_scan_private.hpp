@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/runtime/durable/key_listing.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <optional>
 #include <string>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include <coppice/actors/result.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <cstddef>
 #include <span>

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #pragma once
 
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <string>
 #include <string_view>

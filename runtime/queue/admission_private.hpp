@@ -3,7 +3,7 @@
 
 #include <coppice/actors/detail/attempt.hpp>
 #include <coppice/actors/result.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <cstddef>
 #include <string_view>

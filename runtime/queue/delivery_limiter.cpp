@@ -4,8 +4,8 @@
 #include <coppice/actors/detail/core.hpp>
 #include <coppice/runtime/base/detail/process_id.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 #include <coppice/supervision/guard/guard_rules_private.hpp>
 
 #include <algorithm>

@@ -8,7 +8,7 @@
 #include <coppice/runtime/durable/value_json_private.hpp>
 #include <coppice/runtime/queue/activity/caller_private.hpp>
 #include <coppice/runtime/queue/activity/results_private.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <memory>

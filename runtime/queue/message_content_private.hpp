@@ -4,7 +4,7 @@
 #include <coppice/runtime/queue/detail/event_block.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
 #include <coppice/runtime/queue/detail/requests.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <cstdint>
 #include <optional>

@@ -3,8 +3,8 @@
 
 #include <coppice/runtime/durable/detail/registry.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <algorithm>
 #include <memory>

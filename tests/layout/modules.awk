@@ -32,8 +32,8 @@ function may_include(from, header,    to) {
   to = module_of(header)
   if (to == from || to == "actors/") return 1
   if (from ~ /^runtime/ && (to ~ /^supervision/ || to == "runtime/base/")) return 1
-  # Of the tree itself, only the builder knows groups and guards.
-  if (from == "supervision/" && FILENAME !~ /^supervision\/children\./) return 0
+  # Of the tree itself, only the builder and the base class `in_memory` know groups and guards.
+  if (from == "supervision/" && FILENAME !~ /^supervision\/(children|in_memory)\./) return 0
   return is_listed(from, to) || is_listed(from, header)
 }
 

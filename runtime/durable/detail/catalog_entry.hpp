@@ -3,7 +3,7 @@
 
 #include <coppice/runtime/durable/detail/collection.hpp>
 #include <coppice/runtime/store/detail/store.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <array>
 #include <atomic>

@@ -6,7 +6,7 @@
 #include <coppice/runtime/durable/detail/idempotency.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
 #include <coppice/supervision/children.hpp>
-#include <coppice/supervision/detail/key_definition.hpp>
+#include <coppice/supervision/groups/detail/key_definition.hpp>
 
 #include <concepts>
 #include <memory>

@@ -4,9 +4,9 @@
 #include <coppice/actors/detail/deferral_scope.hpp>
 #include <coppice/actors/detail/portable_integer.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
-#include <coppice/supervision/detail/erased_value.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/erased_value.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <concepts>
 #include <cstddef>

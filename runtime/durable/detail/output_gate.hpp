@@ -4,8 +4,8 @@
 #include <coppice/actors/actor.hpp>
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/trace_span.hpp>
-#include <coppice/supervision/detail/erased_value.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/erased_value.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <cstddef>
 #include <utility>

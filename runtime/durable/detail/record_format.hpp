@@ -4,7 +4,7 @@
 #include <coppice/actors/ask.hpp>
 #include <coppice/actors/result.hpp>
 #include <coppice/runtime/durable/detail/dedup_table.hpp>
-#include <coppice/supervision/detail/state_codec.hpp>
+#include <coppice/supervision/groups/detail/state_codec.hpp>
 
 #include <cstddef>
 #include <cstdint>

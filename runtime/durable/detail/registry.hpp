@@ -6,7 +6,7 @@
 #include <coppice/runtime/durable/detail/receiver.hpp>
 #include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/store/detail/shard_set.hpp>
-#include <coppice/supervision/detail/key_definition.hpp>
+#include <coppice/supervision/groups/detail/key_definition.hpp>
 
 #include <atomic>
 #include <cstddef>

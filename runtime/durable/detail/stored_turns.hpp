@@ -6,7 +6,7 @@
 #include <coppice/actors/result.hpp>
 #include <coppice/runtime/durable/detail/delivery_log.hpp>
 #include <coppice/runtime/durable/detail/outbox_ledger.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/stored_message.hpp>
 
 #include <cstdint>

@@ -7,9 +7,9 @@
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/queue/delivery_failure_private.hpp>
 #include <coppice/runtime/queue/detail/broker_bridge.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/node_context.hpp>
 #include <coppice/supervision/groups/detail/rendezvous.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <span>
 #include <utility>

@@ -12,7 +12,7 @@
 #include <coppice/runtime/queue/broker/broker_consumer_private.hpp>
 #include <coppice/runtime/queue/broker/ordered_window_private.hpp>
 #include <coppice/runtime/queue/detail/registry.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <algorithm>
 #include <utility>

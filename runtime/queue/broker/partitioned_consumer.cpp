@@ -10,7 +10,7 @@
 #include <coppice/runtime/queue/detail/partition_schedule.hpp>
 #include <coppice/runtime/queue/detail/placement.hpp>
 #include <coppice/runtime/queue/detail/retry_policy.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <algorithm>
 #include <deque>

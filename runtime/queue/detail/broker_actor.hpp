@@ -4,8 +4,8 @@
 #include <coppice/actors/codec/codec.hpp>
 #include <coppice/actors/detail/bounded_reader.hpp>
 #include <coppice/runtime/queue/detail/broker_bridge.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <chrono>
 #include <concepts>

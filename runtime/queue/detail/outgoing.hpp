@@ -4,8 +4,8 @@
 #include <coppice/actors/detail/cell_of.hpp>
 #include <coppice/actors/detail/real_bits.hpp>
 #include <coppice/runtime/durable/detail/persister.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
 #include <coppice/supervision/groups/detail/keyed.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <chrono>
 #include <cstddef>

@@ -3,9 +3,9 @@
 
 #include <coppice/actors/detail/cell.hpp>
 #include <coppice/actors/detail/state_watcher.hpp>
-#include <coppice/supervision/detail/key_definition.hpp>
-#include <coppice/supervision/detail/state_codec.hpp>
 #include <coppice/supervision/groups/detail/hand_over_events.hpp>
+#include <coppice/supervision/groups/detail/key_definition.hpp>
+#include <coppice/supervision/groups/detail/state_codec.hpp>
 
 #include <cstdint>
 #include <functional>

@@ -3,7 +3,7 @@
 
 #include <coppice/actors/detail/field_names.hpp>
 #include <coppice/actors/event.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <cstddef>
 #include <initializer_list>

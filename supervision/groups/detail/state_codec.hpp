@@ -2,8 +2,8 @@
 #pragma once
 
 #include <coppice/actors/ask.hpp>
-#include <coppice/supervision/detail/erased_value.hpp>
-#include <coppice/supervision/detail/schema_of.hpp>
+#include <coppice/supervision/groups/detail/erased_value.hpp>
+#include <coppice/supervision/groups/detail/schema_of.hpp>
 
 #include <memory>
 

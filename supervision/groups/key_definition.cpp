@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: BSD-3-Clause
-#include <coppice/supervision/detail/key_definition.hpp>
+#include <coppice/supervision/groups/detail/key_definition.hpp>
 
 namespace coppice::detail {
 
