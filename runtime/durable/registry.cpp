@@ -141,7 +141,8 @@ std::vector<std::string> durable_registry::inspectable_groups() const {
 }
 
 void durable_registry::declare_in_memory(cell& group, const schema& state, bool has_checkpoints) {
-  memory_group declared{cell_ptr{&group}, &state, has_checkpoints};  // then the earlier one
+  // The swap leaves the replaced entry here, so that it is destroyed outside the lock.
+  memory_group declared{cell_ptr{&group}, &state, has_checkpoints};
   const std::lock_guard lock{mutex_};
   std::swap(in_memory_[group.path()], declared);
 }

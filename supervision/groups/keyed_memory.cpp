@@ -79,7 +79,7 @@ task<> keyed_group::stopping(const exit_reason& why) {
   co_await flushed;
 }
 
-/// Either call may destroy this object.
+/// The base call comes last, because it may destroy this object.
 void keyed_group::killed() {
   if (memory_) incarnation_ref{*cell_}.post([this] { memory_->cancel_flush(); });
   supervisor::killed();

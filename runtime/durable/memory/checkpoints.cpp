@@ -197,7 +197,7 @@ void checkpointed_states::fail(const entry_ptr& e, const error& why) {
 
 // ---- writes -------------------------------------------------------------------------------------
 
-/// Whoever has the state encodes it. If nobody has, the actor has crashed.
+/// The group encodes a waiting state, and the actor its own. With neither, the actor has crashed.
 void checkpointed_states::take_snapshot(const entry_ptr& e) {
   memory_place& place = *e->place;
   const memory_header base{.id = e->rules.next_id(registry_.unique_id()),
