@@ -152,8 +152,13 @@ class group_hosts::teller final
     if (!detail::peer_announcements::is_reachable(m.to) ||
         m.incarnation != peers_.incarnation(*from))
       probes_.forget(*from);
+    // A peer that returns still has the keys and the requests that its substitutes have served.
+    const bool has_returned = m.to == opinion::up && peers_.is_silent(*from) &&
+                              m.incarnation == peers_.incarnation(*from);
     if (const auto missed = peers_.on_status(*from, m.to, m.incarnation))
       report_missed_messages(*missed);
+    if (has_returned) shared_keys_at_ = cell_->now();
+    if (has_returned && follow_bypasses()) tell_others();
     if (m.to == opinion::up && !groups_.empty()) tell_node(*from, own());
     if (!detail::peer_announcements::is_reachable(m.to)) {
       witness_.lose(m.node);

@@ -86,7 +86,8 @@ class peer_announcements {
   const std::string& incarnation(std::size_t of) const { return peers_[of].incarnation; }
   bool is_up(std::size_t which) const { return peers_[which].status == opinion::up; }
   bool has_announced(std::size_t which) const { return !peers_[which].said.node.empty(); }
-  /// Whether a peer is suspect, or unreachable without having refused a connection.
+  /// Whether it is suspect, or unreachable without having refused a connection.
+  bool is_silent(std::size_t which) const { return peers_[which].is_silent; }
   bool has_silent_peer() const;
   bool has_peer_that_shares_keys() const;
   /// Whether all peers that may send to this node know of its drain.

@@ -85,6 +85,21 @@ TEST_CASE("callers wait at most a second for a silent node or link" * seeds::sui
   }
 }
 
+TEST_CASE("the recalled requests of a node that returns from a long pause block no key") {
+  // With this seed, the node passes keys on as soon as it runs again.
+  for (const millis pause : {6s, 8s}) {
+    busy_cluster c{{.seed = 73}};
+    c.run.advance(millis{c.run.any(100)});
+    const std::size_t victim = victim_of(c);
+    c.run.stall(victim, pause);
+    c.run.advance(pause + 50ms);
+    const auto& others = detail::context_of(detail::core_of(c.run[0].system()));
+    CHECK(others.may_have_two_owners.load());
+    c.finish();
+    check_waits(c, victim, 1s, 1200ms);
+  }
+}
+
 TEST_CASE("without a bypass, callers wait until a silent node is unreachable") {
   busy_cluster c{{.adjust = [](testing::simulation_options& o) { o.liveness.bypass_after = 0ms; }}};
   const std::size_t victim = victim_of(c);
