@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: BSD-3-Clause
 // What a keyed group does for `in_memory` actors beyond its `memory_states`.
+#include <coppice/actors/detail/deadline.hpp>
 #include <coppice/supervision/groups/key_router_private.hpp>
 #include <coppice/supervision/groups/memory_states_private.hpp>
 #include <coppice/supervision/options.hpp>
@@ -51,13 +52,13 @@ error no_store_for_checkpoints(const cell& group) {
 std::unique_ptr<memory_states> keyed_group::open_states(const memory_class* of,
                                                         const keyed_setup& from) {
   if (!of || !limits_.runs_here) return nullptr;
-  const child_options& actors = from.place.dynamic->child;
-  const bool has_limit = actors.shutdown.what() == shutdown::kind::within;
+  const shutdown given = from.place.dynamic->child.shutdown;
+  const shutdown how = given == brutal_kill ? child_options{}.shutdown : given;
   memory_setup setup{*cell_,
                      *of,
                      std::make_unique<state_host>(*this),
                      limits_.checkpoint.count(),
-                     (has_limit ? actors.shutdown : child_options{}.shutdown).deadline().count(),
+                     how == infinity ? longest_wait.count() : how.deadline().count(),
                      limits_.alone};
   const auto open = context_of(*cell_).open_memory_states;
   return open ? open(std::move(setup)) : std::make_unique<memory_states>(std::move(setup));

@@ -157,6 +157,16 @@ TEST_CASE("an outage of the store stops neither actors nor moves, and is a probl
   CHECK(most_lost_ticks(h) <= ticks_per_period + 1);
 }
 
+TEST_CASE("with `shutdown = infinity`, the last checkpoints wait for the store") {
+  house h{{.child = {.shutdown = infinity}, .checkpoint = period}, {.hosts = 1}};
+  h.tell("a", act::add, 7);
+  h.store().outage(true);
+  h.run.after(12s, [&h] { h.store().outage(false); });
+  h.stop(1);
+  h.start();
+  CHECK(h.tell("a").count == 7);
+}
+
 TEST_CASE("a state that is too large for a record is a problem until it has shrunk") {
   house h{{.checkpoint = period}, {.hosts = 1}};
   h.tell("a", act::fill, 2 << 20);

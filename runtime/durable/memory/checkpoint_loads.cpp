@@ -10,6 +10,7 @@
 #include <coppice/runtime/durable/store_keys_private.hpp>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 namespace coppice::detail {
@@ -52,8 +53,10 @@ void checkpointed_states::on_record(const entry_ptr& e, const store::record& fou
       return on_unreadable(e, {errc::invalid, std::move(why)});
   const std::string& key = e->place->key;
   const bool is_found_by_scan = !setup_.host->has_actor(key);
-  if (is_found_by_scan && (record->erased || !setup_.host->is_vacant(key)))
-    return drop(key), finish(e);
+  if (is_found_by_scan && (record->erased || !setup_.host->is_vacant(key))) {
+    drop(key);
+    return finish(e);
+  }
   if (was_known || !record->erased)
     e->recoveries = header.recoveries = std::max(e->recoveries, header.recoveries) + 1;
   auto state = memory_codec{setup_.of, group_}.decode(*record, header);
@@ -113,14 +116,26 @@ void checkpointed_states::scan(std::size_t index) {
       .then([this, &on, scan = on.scan, key_at = prefix.size()](const result<store::record>& page) {
         on.is_scanning = false;
         wake_at(0);
-        if (!page) on.scan_at = group_.now() + checkpoint_state::longest_retry_ms;
-        if (!page || scan != on.scan) return;
+        if (!page) return on_scan_failed(on, page.error());
+        on.scan_at = 0;
+        if (scan != on.scan) return;
         on.scan_from = page->rows.empty() ? "" : page->rows.back().key + '\0';
         for (const store::piece& row : page->rows)
           if (const std::string key = from_key_segment(std::string_view{row.key}.substr(key_at));
               !entries_.contains(key) && setup_.host->is_vacant(key))
             provide(*place_of(key));
       });
+}
+
+void checkpointed_states::on_scan_failed(shard& on, const error& why) {
+  const bool is_repeated = on.scan_at != 0;
+  on.scan_at = group_.now() + checkpoint_state::longest_retry_ms;
+  if (is_repeated || !listens(group_, log_level::error)) return;
+  const std::string text = why.message();
+  const std::array fields{log_field{"why", text}};
+  log(group_, log_level::error,
+      "the checkpoints cannot be listed, so their keys start only with a message; trying again",
+      fields);
 }
 
 }  // namespace coppice::detail

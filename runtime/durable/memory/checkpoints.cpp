@@ -43,7 +43,10 @@ checkpointed_states::entry_ptr checkpointed_states::find(const memory_place& pla
 /// The replies for an earlier entry of the key are ignored from now on.
 checkpointed_states::entry_ptr checkpointed_states::add(std::shared_ptr<memory_place> place) {
   entry_ptr& e = entries_[place->key];
-  if (e) e->is_dropped = true, e->rules.forget();
+  if (e) {
+    e->is_dropped = true;
+    e->rules.forget();
+  }
   std::string record = actor_record_key(id_, place->key);
   const std::size_t index = store_.index_of(record);
   e = std::make_shared<entry>(
@@ -61,7 +64,10 @@ void checkpointed_states::provide(memory_place& place) {
 }
 
 void checkpointed_states::on_changed(memory_place& place) {
-  if (const entry_ptr e = find(place)) e->rules.on_change(group_.now()), advance(e);
+  const entry_ptr e = find(place);
+  if (!e) return;
+  e->rules.on_change(group_.now());
+  advance(e);
 }
 
 void checkpointed_states::on_released(memory_place& place, bool is_kept) {
@@ -72,12 +78,17 @@ void checkpointed_states::on_released(memory_place& place, bool is_kept) {
 }
 
 void checkpointed_states::check(const std::string& key) {
-  if (const auto found = entries_.find(key); found != entries_.end())
-    found->second->rules.want_check(), advance(found->second);
+  const auto found = entries_.find(key);
+  if (found == entries_.end()) return;
+  found->second->rules.want_check();
+  advance(found->second);
 }
 
 void checkpointed_states::check_all() {
-  for (const auto& [key, e] : entries_) e->rules.want_check(), advance(e);
+  for (const auto& [key, e] : entries_) {
+    e->rules.want_check();
+    advance(e);
+  }
 }
 
 bool checkpointed_states::is_stored(const std::string& key) const {
@@ -96,14 +107,19 @@ bool checkpointed_states::prefers(const std::string& key, packed_state& other) {
   const auto found = entries_.find(key);
   if (found == entries_.end()) return true;
   const entry& own = *found->second;
-  if (!own.rules.is_older_than(other.lineage, other.header.recoveries > own.recoveries))
-    return check(key), false;
+  if (!own.rules.is_older_than(other.lineage, other.header.recoveries > own.recoveries)) {
+    check(key);
+    return false;
+  }
   other.header.recoveries = std::max(other.header.recoveries, own.recoveries) + 1;
   return true;
 }
 
 void checkpointed_states::on_back(memory_place& place) {
-  if (const entry_ptr e = find(place)) e->rules.resume(), advance(e);
+  const entry_ptr e = find(place);
+  if (!e) return;
+  e->rules.resume();
+  advance(e);
 }
 
 void checkpointed_states::on_unpacked(const std::shared_ptr<memory_place>& place,
@@ -151,9 +167,13 @@ void checkpointed_states::wake_at(tick at) {
 }
 
 void checkpointed_states::on_alarm() {
-  while (!wakes_.empty() && wakes_.begin()->first <= group_.now())
-    if (const auto due = wakes_.extract(wakes_.begin()); const entry_ptr e = due.mapped().lock())
-      if (e->wakes_at == due.key()) e->wakes_at = 0, advance(e);
+  while (!wakes_.empty() && wakes_.begin()->first <= group_.now()) {
+    const auto due = wakes_.extract(wakes_.begin());
+    const entry_ptr e = due.mapped().lock();
+    if (!e || e->wakes_at != due.key()) continue;
+    e->wakes_at = 0;
+    advance(e);
+  }
   if (!wakes_.empty()) wake_at(wakes_.begin()->first);
   for (std::size_t i = 0; i < shards_.size(); ++i) pump(i);
   if (flushed_ && is_flushed()) group_.complete(*flushed_);
@@ -169,7 +189,7 @@ void checkpointed_states::pump(std::size_t index) {
     if (next == checkpoint_step::none) advance(e);
     else if (next == checkpoint_step::read) read(e);
     else if (next == checkpoint_step::snapshot) take_snapshot(e);
-    else e->rules.begin(next), send(e, {e->record, e->rules.lineage().version, {}, true});
+    else check_version(e);
   }
   if (on.in_flight < checkpoint_window) scan(index);
 }
@@ -232,8 +252,10 @@ void checkpointed_states::take_snapshot(const entry_ptr& e) {
 
 void checkpointed_states::write(const entry_ptr& e, std::uint64_t id, result<std::string> value) {
   // The snapshot was given up, but the actor counts its changes as saved.
-  if (e->rules.current() != checkpoint_step::snapshot)
-    return e->rules.on_change(group_.now()), advance(e);
+  if (e->rules.current() != checkpoint_step::snapshot) {
+    e->rules.on_change(group_.now());
+    return advance(e);
+  }
   if (!value) return fail(e, value.error());
   if (!e->rules.begin_write(value->empty() ? checkpoint_lineage::no_state : id)) {
     failing_->remove(e->place->key);
@@ -250,6 +272,11 @@ void checkpointed_states::write(const entry_ptr& e, std::uint64_t id, result<std
                                  {record_content::kind::tombstone}, buffer)
                        .value();
   send(e, std::move(change));
+}
+
+void checkpointed_states::check_version(const entry_ptr& e) {
+  e->rules.begin(checkpoint_step::check);
+  send(e, {e->record, e->rules.lineage().version, {}, true});
 }
 
 void checkpointed_states::send(const entry_ptr& e, store::change change) {
@@ -279,19 +306,28 @@ bool checkpointed_states::is_flushed() const {
 
 /// It gives up when the store has answered nothing for the actors' `shutdown` time.
 task<> checkpointed_states::flush() {
-  for (const auto& [key, e] : entries_) e->rules.hurry(group_.now()), advance(e);
-  for (std::uint64_t before = finished_ - 1;
-       !is_flushed() && !is_flush_cancelled_ && std::exchange(before, finished_) != finished_;) {
+  for (const auto& [key, e] : entries_) {
+    e->rules.hurry(group_.now());
+    advance(e);
+  }
+  while (!is_flushed() && !is_flush_cancelled_) {
+    const std::uint64_t finished_before = finished_;
     alarm flushed;
     flushed_ = &flushed;
     group_.expect(flushed, group_.deadline_in(setup_.shutdown_ms));
     co_await flushed;
     flushed_ = nullptr;
+    if (finished_ == finished_before) break;
   }
+  report_unsaved();
+}
+
+void checkpointed_states::report_unsaved() const {
   const auto is_unsaved = [](const auto& each) { return each.second->rules.is_behind(); };
-  if (const auto first = std::ranges::find_if(entries_, is_unsaved); first != entries_.end())
-    log_error("the group has ended without its last checkpoints", first->first,
-              "keys like this one: " + std::to_string(std::ranges::count_if(entries_, is_unsaved)));
+  const auto first = std::ranges::find_if(entries_, is_unsaved);
+  if (first == entries_.end()) return;
+  log_error("the group has ended without its last checkpoints", first->first,
+            "keys like this one: " + std::to_string(std::ranges::count_if(entries_, is_unsaved)));
 }
 
 void checkpointed_states::cancel_flush() {

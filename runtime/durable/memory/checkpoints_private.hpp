@@ -63,7 +63,7 @@ class checkpointed_states final : public packed_states {
     std::size_t in_flight = 0;
     std::string scan_from{};  ///< empty: no scan is due
     std::uint64_t scan = 0;  ///< its number
-    tick scan_at = 0;  ///< after a failure
+    tick scan_at = 0;  ///< zero: the last scan has not failed
     bool is_scanning = false;
   };
   struct alarm : waiting {
@@ -81,9 +81,11 @@ class checkpointed_states final : public packed_states {
   void finish(const entry_ptr& e);
   void fail(const entry_ptr& e, const error& why);
   bool is_flushed() const;
+  void report_unsaved() const;
 
   void take_snapshot(const entry_ptr& e);
   void write(const entry_ptr& e, std::uint64_t id, result<std::string> value);
+  void check_version(const entry_ptr& e);
   void send(const entry_ptr& e, store::change change);
 
   // checkpoint_loads.cpp
@@ -91,6 +93,7 @@ class checkpointed_states final : public packed_states {
   void on_record(const entry_ptr& e, const store::record& found, bool has_catalog);
   void on_unreadable(const entry_ptr& e, const error& why);
   void scan(std::size_t index);
+  void on_scan_failed(shard& on, const error& why);
 
   durable_registry& registry_;
   const store::shard_set store_;
