@@ -228,8 +228,10 @@ result<node_row> read_members(std::string_view text) {
         for (const auto& line : list->as_array()) into->push_back(as_text(line));
     row.has_problems = body.as_object().contains("problems") || !row.degraded.empty();
     if (const auto* problems = body.as_object().if_contains("problems"))
-      for (const json::value& p : problems->as_array())
+      for (const json::value& p : problems->as_array()) {
         if (p.at("kind") == "quarantine" && p.at("subject") != "") ++row.quarantined_groups;
+        if (p.at("kind") == "stranded_state") row.stranded_state = as_text(p.at("text"));
+      }
     if (const auto* failures = body.as_object().if_contains("failures"))
       for (const json::value& f : failures->as_array())
         row.failures.push_back({as_text(f.at("kind")), as_text(f.at("path")), as_text(f.at("text")),

@@ -13,8 +13,6 @@
 
 namespace coppice::detail {
 
-inline constexpr const char* stranded_state_text = "cannot hand over the state of";
-
 /// The keys of one group that have one kind of problem, as one line of `coppice status`.
 /// Thread-safe.
 class key_problems final : public status_source {

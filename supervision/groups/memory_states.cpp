@@ -45,7 +45,7 @@ memory_place::memory_place(std::string its_key, memory_states& in)
 memory_states::memory_states(memory_setup from)
     : setup_(std::move(from)),
       group_(setup_.group),
-      stranded_(key_problems::open(group_, "stranded_state", stranded_state_text)) {}
+      stranded_(key_problems::open(group_, "stranded_state", "cannot hand over the state of")) {}
 
 memory_states::~memory_states() {
   const auto lost = std::ranges::count_if(places_, [](const auto& each) {

@@ -1,13 +1,24 @@
 // SPDX-License-Identifier: BSD-3-Clause
 #include <coppice/runtime/command/deploy/state_evacuation_private.hpp>
 
-#include <coppice/supervision/groups/key_problems_private.hpp>
-
-#include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <thread>
 
 namespace coppice::command {
+
+namespace {
+
+/// The actors of these groups that the node has, and that another node could take.
+std::size_t actors_to_move(const result<node_groups>& node, const std::set<std::string>& paths) {
+  if (!node) return 0;
+  std::size_t count = 0;
+  for (const http::group_row& group : node->report.groups)
+    if (paths.contains(group.path) && !group.places.empty()) count += group.copies + group.staying;
+  return count;
+}
+
+}  // namespace
 
 state_evacuation::~state_evacuation() {
   if (has_drained_)
@@ -15,23 +26,27 @@ state_evacuation::~state_evacuation() {
 }
 
 std::string state_evacuation::run(const std::set<std::string>& paths) {
-  const auto has_states = [&paths](const result<node_groups>& now) {
-    return now && std::ranges::any_of(now->report.groups, [&paths](const http::group_row& g) {
-             return paths.contains(g.path) && !g.places.empty() && g.copies + g.staying > 0;
-           });
-  };
+  using clock = std::chrono::steady_clock;
   if (paths.empty()) return {};
   const result<node_groups> before = groups_of(config_, node_);
-  if (!has_states(before)) return {};
-  has_drained_ =
-      !before->report.draining && post(config_, node_, "/api/drain", "node", node_.name,
-                                       "is drained, to move its in-memory state", to_, true) == 0;
-  const auto until = std::chrono::steady_clock::now() + config_.cluster.stop_deadline / 2;
-  while (has_states(groups_of(config_, node_)) && std::chrono::steady_clock::now() < until) {
+  std::size_t fewest = actors_to_move(before, paths);
+  if (fewest == 0) return {};
+  if (!before->report.draining) {
+    has_drained_ = true;  // a request without an answer may have taken effect
+    if (post(config_, node_, "/api/drain", "node", node_.name,
+             "is drained, to move its in-memory state", to_, true) != 0)
+      return "it could not be drained";
+  }
+  for (auto progress_at = clock::now();
+       fewest > 0 && clock::now() - progress_at < config_.cluster.stop_deadline / 2;) {
     std::this_thread::sleep_for(std::chrono::milliseconds{50});
-    const node_row row = row_of(config_, node_).value_or(node_row{});
-    for (const std::string& line : row.warnings)
-      if (line.contains(detail::stranded_state_text)) return line;
+    if (const auto row = row_of(config_, node_); row && !row->stranded_state.empty())
+      return row->stranded_state;
+    const result<node_groups> now = groups_of(config_, node_);
+    if (const std::size_t left = actors_to_move(now, paths); now && left < fewest) {
+      fewest = left;
+      progress_at = clock::now();
+    }
   }
   return {};
 }

@@ -19,8 +19,8 @@ class state_evacuation {
   state_evacuation& operator=(const state_evacuation&) = delete;
   ~state_evacuation();
 
-  /// Returns the problem of a state that cannot move, or the empty text. Actors that stay busy are
-  /// left to the stop.
+  /// Returns why a stop would lose state, or the empty text. It waits as long as actors keep
+  /// leaving. Those that stay busy are left to the stop.
   std::string run(const std::set<std::string>& paths);
   void on_stopping() noexcept { has_drained_ = false; }
 
