@@ -31,7 +31,7 @@ real_time_files(command backup bring_up failure_views load modes output pids rem
                 store_check store_faults tail up whole_nodes identity protocol build_check)
 real_time_files(config kafka mutation)
 real_time_files(dashboard nodes)
-real_time_files(durable cluster durable)
+real_time_files(durable cluster durable in_memory_threads)
 real_time_files(http buffers client fetch hostile lifecycle listener origins overload protocol server
                 stream tls trouble)
 real_time_files(ownership blocking eight_workers subtree_races)
