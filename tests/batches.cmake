@@ -135,7 +135,7 @@ batch(simulation channel channel_loss group_client tcp_nodes background actor_mo
       testing_page)
 batch(simulation moving_work live_actors placement_stress queue_move keys_in_use paused_node one_way
       relay every_node)
-batch(simulation in_memory checkpoint)
+batch(simulation in_memory checkpoint in_memory_rollback)
 
 batch(trace context export stored turn wire actor_tools delegation)
 batch(tcp socket find_frame output lost_connection random_peers uploader progress alarm_table

@@ -232,9 +232,7 @@ std::string why_unreadable(const catalog_entry& entry, const build_description& 
 
 std::string why_immovable(const std::string& path, const build_description& from,
                           const build_description& to) {
-  catalog_entry written = from.in_memory.at(path).written;
-  written.role = data_role::remote_event;  // like an event, it may lose fields
-  const std::string why = conflict_of(written, to.in_memory.at(path), {});
+  const std::string why = conflict_of(from.in_memory.at(path).written, to.in_memory.at(path), {});
   if (why.empty()) return {};
   return "the in-memory state of " + escaped(path, escape_style::line) +
          ", which would be lost: " + why;

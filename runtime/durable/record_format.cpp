@@ -70,19 +70,16 @@ result<preserved_fields> read_state(const stored_record& record, const state_cod
   if (!why.empty()) return error{errc::invalid, std::move(why)};
   std::shared_ptr<unknown_fields> preserved;
   const std::string& readable = into.own.readable().shape;
-  // A state in a transfer has no record to remain in, so it rather loses the fields that cannot be
-  // kept. The bytes of a ref are valid only in their page.
-  if (!is_own && has_unknown_parts(readable, stored.shape) &&
-      !(into.refs && stored.shape.contains('r'))) {
+  if (!is_own && has_unknown_parts(readable, stored.shape)) {
     auto found = unknown_fields::extract(stored, record.state, into.own);
-    if (found) preserved = std::make_shared<unknown_fields>(std::move(*found));
-    else if (!into.refs) return found.error();
+    if (!found) return found.error();
+    preserved = std::make_shared<unknown_fields>(std::move(*found));
   }
   reader fields{record.state, most_state_bytes, into.refs};
   if (!into.decode(into.state, fields) || !fields.at_end())
     return error{errc::invalid,
                  fields.failure() ? fields.failure() : "it has trailing bytes after the state"};
-  if (preserved && keeps_newer_versions &&
+  if (preserved && keeps_newer_versions && !has_refs(stored.shape) &&
       match_versions(readable, stored.shape).has_newer_version) {
     std::vector<std::byte> known;
     encode_state(into, known);

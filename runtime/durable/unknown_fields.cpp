@@ -35,7 +35,10 @@ class unknown_fields::extractor {
     if (match_versions(own_.readable().shape, their_shape).upgrade_drops_fields)
       return "it has more fields than `previous_version`, which `upgrade` would lose; append them "
              "to that type";
-    if (value(theirs, parse_shape(own_.shape), into_.root_)) return {};
+    if (value(theirs, parse_shape(own_.shape), into_.root_))
+      return has_unknown_ref_ ? "a newer build has appended a field with a ref, which this build "
+                                "cannot preserve; deploy the newer build again"
+                              : "";
     return "a newer build has appended fields inside a container (" + std::string{container_} +
            "), where this build cannot preserve them; deploy the newer build again";
   }
@@ -84,6 +87,7 @@ class unknown_fields::extractor {
       const schema_node& field = known ? mine.parts[i] : theirs.parts[i];
       const std::string& names = known ? own_.names : their_names_;
       begin_field(i, field, names);
+      has_unknown_ref_ = has_unknown_ref_ || (!known && has_refs(field.text));
       if (!known || i >= stored) copy(field, names);
       else if (!value(theirs.parts[i], field, unknown.known[i])) return false;
     }
@@ -123,6 +127,7 @@ class unknown_fields::extractor {
   const schema& own_;
   unknown_fields& into_;
   std::string_view container_;
+  bool has_unknown_ref_ = false;
 };
 
 result<unknown_fields> unknown_fields::extract(stored_schema stored,

@@ -7,16 +7,21 @@
 #include <cstddef>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace coppice::detail {
+
+/// The bytes of a ref are valid only in their own message, so they cannot be preserved.
+inline bool has_refs(std::string_view shape) noexcept { return shape.contains('r'); }
 
 /// Fields that a newer build has appended to a state. This build writes them back unchanged, so
 /// that a deployment can be rolled back and forward again without losing them. Pure.
 class unknown_fields {
  public:
   /// Takes them out of an encoded state whose schema has no `schema_conflict` with `own`. Fails if
-  /// it has no names, or if some are inside a container, whose elements may change places.
+  /// it has no names, if some have refs, or if some are inside a container, whose elements may
+  /// change places.
   static result<unknown_fields> extract(stored_schema stored, std::span<const std::byte> state,
                                         const schema& own);
 

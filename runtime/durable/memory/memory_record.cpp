@@ -4,6 +4,7 @@
 #include <coppice/actors/detail/deadline.hpp>
 #include <coppice/actors/time.hpp>
 #include <coppice/runtime/durable/row_codec_private.hpp>
+#include <coppice/runtime/durable/unknown_fields_private.hpp>
 #include <coppice/supervision/groups/transfers_private.hpp>
 
 #include <algorithm>
@@ -72,10 +73,12 @@ result<std::vector<std::byte>> packed_states::encode(memory_place& place, const 
   const memory_codec codec{setup_.of, group_, &refs};
   result<std::string> record = state.object ? codec.record_of(state) : std::string{};
   if (!record) return record.error();
+  removed_fields removed;
+  if (state.preserved) removed.note_build(state.preserved->merged(), *setup_.of.type().own);
   std::vector<std::byte> bytes;
   writer to{bytes};
   detail::encode(to, packed_state{codec.header_of(state), std::move(*record),
-                                  on_packed(place, state.object != nullptr)});
+                                  on_packed(place, state.object != nullptr), std::move(removed)});
   return bytes;
 }
 
@@ -94,6 +97,9 @@ result<void> packed_states::decode(const std::string& key, std::span<const std::
   dedup_table unused;
   const result<stored_record> record = parse_record(packed.record, unused);
   if (!record) return record.error();
+  if (std::string why = packed.removed.reuse({record->shape, record->names}, *setup_.of.type().own);
+      !why.empty())
+    return error{errc::invalid, std::move(why)};
   auto state = memory_codec{setup_.of, group_, &refs}.decode(*record, packed.header);
   if (!state) return state.error();
   const std::shared_ptr<memory_place> place = place_of(key);

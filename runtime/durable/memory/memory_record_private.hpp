@@ -3,6 +3,7 @@
 
 #include <coppice/runtime/durable/detail/record_format.hpp>
 #include <coppice/runtime/durable/memory/checkpoint_state_private.hpp>
+#include <coppice/runtime/durable/removed_fields_private.hpp>
 #include <coppice/supervision/groups/memory_states_private.hpp>
 
 #include <cstddef>
@@ -37,6 +38,7 @@ struct packed_state {
   memory_header header{};
   std::string record{};  ///< without the header; empty: the key has only timers
   checkpoint_lineage lineage{};
+  removed_fields removed{};  ///< those that the sender has only preserved
 };
 
 /// Encodes and decodes on the thread of `here`. `refs`: of a transfer; null for the store.
