@@ -109,7 +109,21 @@ def failing_checkpoint() -> None:
                                    "the actor has kept its erased state"))
 
 
+def restored_backup() -> None:
+    with Rooms(checkpoint_ms=100) as rooms:
+        rooms.add_to_all(1)
+        rooms.up.stop(signal.SIGTERM)
+        rooms.coppice("store", "backup", "copy.db")
+        rooms.start()
+        require(rooms.add_to_all(1) == {2}, "a count was lost")
+        rooms.up.stop(signal.SIGTERM)
+        rooms.coppice("store", "restore", "copy.db")
+        rooms.start()
+        require(rooms.add_to_all(0) == {1}, "the backup's counts have not returned")
+
+
 if __name__ == "__main__":
     sys.exit(run_scenarios({each.__name__: each for each in (
-        match_readme, incompatible_build, failing_migration, oversized_state, failing_checkpoint)},
+        match_readme, incompatible_build, failing_migration, oversized_state, failing_checkpoint,
+        restored_backup)},
         sys.argv[2] if len(sys.argv) > 2 else None))
