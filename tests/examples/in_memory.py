@@ -74,6 +74,15 @@ def incompatible_build() -> None:
         require(rooms.add_to_all(1) == {2}, "a count was lost")
 
 
+def extended_build() -> None:
+    with Rooms() as rooms:
+        rooms.add_to_all(1)
+        rooms.install("extended")
+        shows(rooms.coppice("restart", "--watch", "0"),
+              "warning: no rollback .* the in-memory state of /rooms/rooms.* a field with a ref")
+        require(rooms.add_to_all(1) == {2}, "a count was lost")
+
+
 def failing_migration() -> None:
     with Rooms() as rooms:
         rooms.add_to_all(1)
@@ -124,6 +133,6 @@ def restored_backup() -> None:
 
 if __name__ == "__main__":
     sys.exit(run_scenarios({each.__name__: each for each in (
-        match_readme, incompatible_build, failing_migration, oversized_state, failing_checkpoint,
-        restored_backup)},
+        match_readme, incompatible_build, extended_build, failing_migration, oversized_state,
+        failing_checkpoint, restored_backup)},
         sys.argv[2] if len(sys.argv) > 2 else None))

@@ -29,6 +29,12 @@ struct incompatible_state {
   std::string filler{};
   int count = 0;
 };
+/// The first build cannot preserve its last field.
+struct extended_state {
+  int count = 0;
+  std::string filler{};
+  coppice::ref<add> guest{};
+};
 /// Only a running node can find out that its migration fails.
 struct failing_state {
   static constexpr int schema_version = 2;
@@ -59,17 +65,20 @@ int main(int argc, char** argv) {
   int checkpoint_ms = 0;
   coppice::program service{"rooms", "Counts in memory."};
   service.option("--listen", listener.address, "where the API listens");
-  service.option("--release", release, "first, incompatible or failing");
+  service.option("--release", release, "first, extended, incompatible or failing");
   service.option("--checkpoint-ms", checkpoint_ms, "0: none");
 
   return service.run(argc, argv, [&](coppice::children& top) {
     const coppice::group_options options{.id = "rooms",
                                          .checkpoint = std::chrono::milliseconds{checkpoint_ms}};
+    const auto add_rooms = [&]() -> coppice::ref<add> {
+      if (release == "first") return top.keyed<room<first_state>>(options);
+      if (release == "extended") return top.keyed<room<extended_state>>(options);
+      if (release == "failing") return top.keyed<room<failing_state>>(options);
+      return top.keyed<room<incompatible_state>>(options);
+    };
     http::routes api;
-    api.post<add>("/rooms/{room}", release == "first" ? top.keyed<room<first_state>>(options)
-                                   : release == "failing"
-                                       ? top.keyed<room<failing_state>>(options)
-                                       : top.keyed<room<incompatible_state>>(options));
+    api.post<add>("/rooms/{room}", add_rooms());
     top.add<http::listener>({.id = "listener", .backoff = {}}, listener,
                             top.add<http::router>("api", api));
   });
