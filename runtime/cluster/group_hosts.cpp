@@ -157,8 +157,10 @@ class group_hosts::teller final
                               m.incarnation == peers_.incarnation(*from);
     if (const auto missed = peers_.on_status(*from, m.to, m.incarnation))
       report_missed_messages(*missed);
-    if (has_returned) shared_keys_at_ = cell_->now();
-    if (has_returned && follow_bypasses()) tell_others();
+    if (has_returned) {
+      shared_keys_at_ = cell_->now();
+      if (follow_bypasses()) tell_others();
+    }
     if (m.to == opinion::up && !groups_.empty()) tell_node(*from, own());
     if (!detail::peer_announcements::is_reachable(m.to)) {
       witness_.lose(m.node);

@@ -49,7 +49,7 @@ struct node_row {
   std::string store_writer{};
   bool has_no_launcher = false;  ///< it is optional, and nothing would start it again
   std::size_t quarantined_groups = 0;  ///< so many lines of `degraded` are about the quarantine
-  std::string stranded_state{};  ///< a problem of that kind
+  std::string stranded_state{};  ///< the text of that problem; empty: the node has none
   std::vector<std::string> bypassed{};  ///< the peers that it routes around
   bool is_foreign = false;  ///< another cluster answers at its address, as `trouble` says
   std::uint32_t protocol = detail::protocol_version;

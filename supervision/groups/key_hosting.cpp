@@ -203,7 +203,7 @@ bool keyed_group::router::may_recover(const std::string& key) {
   return rules().is_settled() && hold_ == group_hold::none && serves(key);
 }
 
-void keyed_group::router::on_doubt() {
+void keyed_group::router::on_possible_duplicates() {
   if (group_.memory_) group_.memory_->check_all();
 }
 

@@ -134,7 +134,7 @@ class keyed_group::router final : placement_shell::owner {
   placement_shell::stop_work prepare_stop() override;
   bool runs(const std::string& key) override;
   void on_duplicate(const std::string& key) override { moves_.on_duplicate(key); }
-  void on_doubt() override;
+  void on_possible_duplicates() override;
   void accept(std::string&& key, node* x, bool was_held);
   bool accepts(const std::string& key, bool is_request);
   void report_start(singleton_progress::outcome start);

@@ -118,7 +118,7 @@ class memory_states {
   /// For an actor that is about to be created.
   std::shared_ptr<memory_place> place_for_actor(const std::string& key);
   bool has_state(const std::string& key) const;
-  /// The same, or its checkpoint has yet to be deleted. Its actor must not be passivated.
+  /// Whether the key has a state, or a checkpoint to delete, so its actor must not be passivated.
   bool holds(const std::string& key) const;
   /// Whether its successor would get a state or timers.
   bool has_cargo(const std::string& key) const;

@@ -61,7 +61,7 @@ void placement_shell::update(std::shared_ptr<const group_members> members) {
   const auto is_lost = [&members](const placement_member& m) {
     return m.node != placement::here && m.is_host() && !members->hosts.contains(m.node);
   };
-  if (std::ranges::any_of(rules_.members(), is_lost)) router_.on_doubt();
+  if (std::ranges::any_of(rules_.members(), is_lost)) router_.on_possible_duplicates();
   members_ = std::move(members);
   std::erase_if(hosts_, [this](const auto& each) { return !members_->hosts.contains(each.first); });
   for (const auto& [node, there] : members_->hosts)
@@ -156,7 +156,7 @@ void placement_shell::on_report(question& answered) {
       if (each.as != key_listing::gone && router_.runs(each.key))
         rules_.reports().add_duplicate(answered.node, each.key);
   }
-  if (said.session != std::get<0>(before)) router_.on_doubt();
+  if (said.session != std::get<0>(before)) router_.on_possible_duplicates();
   const bool affects_all =
       before != std::tuple{said.session, said.knows_sender, rules_.routes_version()};
   router_.on_placement(affects_all || !report ? nullptr : &report->changes);

@@ -37,7 +37,7 @@ class placement_shell {
     virtual void on_duplicate(const std::string&) {}
     /// A host has disappeared without a drain, or has not known this node. It may have run this
     /// node's keys.
-    virtual void on_doubt() {}
+    virtual void on_possible_duplicates() {}
   };
 
   placement_shell(cell& group, owner& router, placement_kind kind, bool has_role);
@@ -48,7 +48,7 @@ class placement_shell {
   placement& rules() noexcept { return rules_; }
   const placement& rules() const noexcept { return rules_; }
 
-  /// These two call nothing of the owner but `on_doubt`.
+  /// These two call nothing of the owner but `on_possible_duplicates`.
   void update(std::shared_ptr<const group_members> members);
   /// To be called after an event has been given to `rules`.
   void publish();

@@ -10,12 +10,15 @@ namespace coppice::command {
 namespace {
 
 /// The actors of these groups that the node has, and that another node could take.
-std::size_t actors_to_move(const result<node_groups>& node, const std::set<std::string>& paths) {
-  if (!node) return 0;
+std::size_t actors_to_move(const node_groups& node, const std::set<std::string>& paths) {
   std::size_t count = 0;
-  for (const http::group_row& group : node->report.groups)
+  for (const http::group_row& group : node.report.groups)
     if (paths.contains(group.path) && !group.places.empty()) count += group.copies + group.staying;
   return count;
+}
+
+std::string why_unknown(const error& failure) {
+  return "its in-memory actors could not be listed: " + sentence(failure);
 }
 
 }  // namespace
@@ -28,13 +31,14 @@ state_evacuation::~state_evacuation() {
 std::string state_evacuation::run(const std::set<std::string>& paths) {
   using clock = std::chrono::steady_clock;
   if (paths.empty()) return {};
-  const result<node_groups> before = groups_of(config_, node_);
-  std::size_t fewest = actors_to_move(before, paths);
+  result<node_groups> latest = groups_of(config_, node_);
+  if (!latest) return why_unknown(latest.error());
+  std::size_t fewest = actors_to_move(*latest, paths);
   if (fewest == 0) return {};
-  if (!before->report.draining) {
+  if (!latest->report.draining) {
     has_drained_ = true;  // a request without an answer may have taken effect
     if (post(config_, node_, "/api/drain", "node", node_.name,
-             "is drained, to move its in-memory state", to_, true) != 0)
+             "is being drained, to move its in-memory state", to_, true) != 0)
       return "it could not be drained";
   }
   for (auto progress_at = clock::now();
@@ -42,13 +46,14 @@ std::string state_evacuation::run(const std::set<std::string>& paths) {
     std::this_thread::sleep_for(std::chrono::milliseconds{50});
     if (const auto row = row_of(config_, node_); row && !row->stranded_state.empty())
       return row->stranded_state;
-    const result<node_groups> now = groups_of(config_, node_);
-    if (const std::size_t left = actors_to_move(now, paths); now && left < fewest) {
+    latest = groups_of(config_, node_);
+    if (!latest) continue;
+    if (const std::size_t left = actors_to_move(*latest, paths); left < fewest) {
       fewest = left;
       progress_at = clock::now();
     }
   }
-  return {};
+  return latest ? std::string{} : why_unknown(latest.error());
 }
 
 }  // namespace coppice::command

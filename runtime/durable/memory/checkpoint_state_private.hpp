@@ -19,7 +19,7 @@ struct checkpoint_lineage {
   std::vector<std::uint64_t> ids{};
   bool is_behind = true;  ///< the record may lack a change
   bool needs_tombstone = false;  ///< a late write of a predecessor could create a deleted record
-  bool has_lost = false;  ///< a conflict, and has not written since
+  bool has_lost = false;  ///< the instance has lost a conflict, and has not written since
 };
 
 /// Decides when one key's record is read, written and checked, and whether its instance is
@@ -74,8 +74,8 @@ class checkpoint_state {
   bool is_known() const noexcept { return is_known_; }
   bool wants_load() const noexcept { return wants_load_; }
   bool is_behind() const noexcept;
-  /// Whether a second instance has a newer state. `has_recovered`: more often than this one, so it
-  /// is not an ancestor.
+  /// Whether a second instance has a newer state. `has_recovered`: that instance has more
+  /// recoveries than this one, so its state is not an ancestor of this one's.
   bool is_older_than(const checkpoint_lineage& other, bool has_recovered) const noexcept;
   /// Whether the store has a state, or is about to get a change.
   bool is_stored() const noexcept;
